@@ -44,4 +44,5 @@ pub mod schedule;
 mod schema;
 pub mod telemetry;
 mod util;
+mod watchdog;
 pub mod workqueue;

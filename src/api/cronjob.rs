@@ -84,6 +84,7 @@ pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)])
         short_names: needs_short_names(&cronjob.key.name, job_spec.pod_suffix_len()),
         metrics: metadata.label(METRICS_LABEL).and_then(|value| value.parse().ok()),
         observed: metadata.label(OBSERVED_LABEL).and_then(|value| value.parse().ok()),
+        has_owner: metadata.controller().is_some(),
         cronjob: Arc::new(cronjob),
     })
 }

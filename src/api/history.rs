@@ -69,6 +69,10 @@ struct Record<'a> {
     ping: Option<u32>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     marked: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    adopted: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lapsed: Option<Time>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     calendar_unreadable: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -262,6 +266,8 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         resume: history.resume,
         ping: history.ping,
         marked: history.marked,
+        adopted: history.adopted.map(Time),
+        lapsed: history.lapsed.map(Time),
         reads_logs: history.reads_logs,
         calendar_unreadable: history.calendar_unreadable,
         create_error: history
@@ -336,6 +342,8 @@ impl Record<'_> {
             resume: self.resume,
             ping: self.ping,
             marked: self.marked,
+            adopted: self.adopted.map(|time| time.0),
+            lapsed: self.lapsed.map(|time| time.0),
             reads_logs: self.reads_logs,
             calendar_unreadable: self.calendar_unreadable,
             create_error: self

@@ -10,14 +10,15 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::config;
 use super::connection::{Connection, Targets, WriteArgs};
+use super::process::identity;
 use super::terminal::{self, Terminal};
 use super::values::{parse_key, parse_positive_duration};
 use crate::client::{Client, CommandReporter, CommandScope, DEFAULT_LEASE};
 use crate::clock::Clock;
 use crate::jobs::names::MANAGED_BY_US;
-use crate::migration::{self, Installation, UnfinishedJobs};
+use crate::migration::{self, Installation, Receivers, ReleaseOptions, UnfinishedJobs};
 use crate::model::ObjectKey;
-use crate::notify::{Directory, NotificationConfig};
+use crate::notify::NotificationConfig;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum MigrationCommand {
@@ -47,12 +48,17 @@ pub(super) enum MigrationCommand {
         /// running. Each Job is saved in the working directory until it exists again.
         #[arg(long, conflicts_with = "wait")]
         hand_back_jobs: bool,
+        /// Release only the CronJobs that have no policy annotation. The others stay adopted, so that the built-in
+        /// controller starts no run that a freeze, a pause, a pool or an upstream holds.
+        #[arg(long)]
+        without_policies: bool,
         #[command(flatten)]
         change: Change,
         #[command(flatten)]
         cluster: Cluster,
     },
-    /// Check the server version, the leader, permissions, admission, half-adopted CronJobs, policies, receivers and finalizers.
+    /// Check the server version, the leader, permissions, admission, half-adopted CronJobs, policies, receivers and
+    /// finalizers.
     #[command(after_help = "Example:\n  cronjob-controller doctor -A")]
     Doctor {
         /// Check instead that no CronJob or Job depends on the installation.
@@ -125,11 +131,15 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
             let required = (!force).then_some(&installation);
             migration::adopt(&client, &scope, &change.targets.selection(), required, report).await?;
         }
-        MigrationCommand::Release { wait, hand_back_jobs, change, cluster } => {
-            let otherwise = if hand_back_jobs { UnfinishedJobs::HandBack } else { UnfinishedJobs::Report };
-            let unfinished = wait.map_or(otherwise, UnfinishedJobs::Wait);
+        MigrationCommand::Release { wait, hand_back_jobs, without_policies, change, cluster } => {
+            let unfinished = match wait {
+                Some(wait) => UnfinishedJobs::Wait(wait),
+                None if hand_back_jobs => UnfinishedJobs::HandBack { identity: identity() },
+                None => UnfinishedJobs::Report,
+            };
+            let options = ReleaseOptions { unfinished, without_policies };
             let (client, scope, installation) = cluster.connect(Some(&change)).await?;
-            migration::release(&client, &scope, &change.targets.selection(), &installation, unfinished, report).await?;
+            migration::release(&client, &scope, &change.targets.selection(), &installation, &options, report).await?;
         }
         MigrationCommand::Doctor { before_uninstall, config, cluster } => {
             let given = config.as_deref().map(config::notifications).transpose()?;
@@ -158,12 +168,12 @@ async fn receivers(
     installation: &Installation,
     given: Option<NotificationConfig>,
     report: &dyn CommandReporter,
-) -> anyhow::Result<Directory> {
+) -> anyhow::Result<Receivers> {
     if let Some(given) = given {
         given.check_files().iter().for_each(|error| report.error(error.to_string()));
-        return Ok(given.directory());
+        return Ok(Receivers::of(&given));
     }
-    let Some(text) = migration::leader_config(client, installation).await? else { return Ok(Directory::default()) };
+    let Some(text) = migration::leader_config(client, installation).await? else { return Ok(Receivers::default()) };
     let running = config::notifications_in(Path::new(config::IN_POD), text.as_bytes())?;
     if !running.receivers.is_empty() {
         let (count, path) = (running.receivers.len(), config::IN_POD);
@@ -171,5 +181,5 @@ async fn receivers(
             "receivers: {count}; to check their files, run `/cronjob-controller config validate {path}` in a Pod"
         ));
     }
-    Ok(running.directory())
+    Ok(Receivers::of(&running))
 }

@@ -21,6 +21,7 @@ pub use self::listing::Listing;
 use self::migration::MigrationCommand;
 use self::notify::NotifyCommand;
 use self::terminal::print;
+use self::watchdog::WatchdogCommand;
 use crate::schedule::TZDB_VERSION;
 
 pub mod completions;
@@ -59,6 +60,7 @@ mod terminal;
 #[cfg(feature = "sandbox")]
 mod timeline;
 pub mod values;
+mod watchdog;
 
 /// The exit code for invalid input. It is the one that clap uses for usage errors.
 const INVALID_INPUT: u8 = 2;
@@ -109,7 +111,7 @@ pub enum Command {
 /// The whole command line: [`Args`] and the commands that are not variants of [`Command`].
 fn command() -> clap::Command {
     let command = NotifyCommand::augment_subcommands(MigrationCommand::augment_subcommands(Args::command()));
-    program::in_examples(CronCommand::augment_subcommands(command))
+    program::in_examples(CronCommand::augment_subcommands(WatchdogCommand::augment_subcommands(command)))
 }
 
 /// Parses the command line of this process, runs the command, and returns the exit code.
@@ -127,6 +129,9 @@ pub fn main() -> ExitCode {
     }
     if matches.subcommand_name().is_some_and(NotifyCommand::has_subcommand) {
         return on_runtime(async { notify::execute(NotifyCommand::from_arg_matches(&matches)?).await });
+    }
+    if matches.subcommand_name().is_some_and(WatchdogCommand::has_subcommand) {
+        return on_runtime(async { watchdog::execute(WatchdogCommand::from_arg_matches(&matches)?).await });
     }
     let Loaded { args, run, flags, warnings, notifications } = match config::load(&line, &Environment::of_process()) {
         Ok(loaded) => loaded,

@@ -80,12 +80,12 @@ pub(super) async fn execute(command: NotifyCommand) -> anyhow::Result<ExitCode> 
     let response = sent.with_context(|| format!("cannot send to {receiver}"))?;
     let printed = format!("HTTP {}\n{}", response.status, response.body);
     terminal::print(format!("{}\n", printed.trim_end()).as_bytes())?;
-    ensure!(response.is_success(), "{receiver} did not accept the test message");
+    ensure!(response.is_accepted(), "{receiver} did not accept the test message");
     terminal::note(format!("{receiver} accepted the test message"));
     if config.receivers.iter().any(|configured| configured.name == receiver && !configured.default) {
         terminal::note(format!(
-            "No CronJob reaches {receiver} unless it has the annotation {PREFIX}notify: {receiver}. To reach it without \
-             one, set default: true on the receiver. `doctor -A` says whether any CronJob does"
+            "No CronJob reaches {receiver} unless it has the annotation {PREFIX}notify: {receiver}. To reach it \
+             without one, set default: true on the receiver. `doctor -A` says whether any CronJob does"
         ));
     }
     Ok(ExitCode::SUCCESS)

@@ -17,6 +17,9 @@ pub(crate) const DEFAULT_LEASE: &str = "cronjob-controller-system/cronjob-contro
 /// An annotation on the Lease could become stale, whereas every next holder replaces the identity, whatever its
 /// version.
 pub(crate) const OBSERVER_SUFFIX: &str = "_observer";
+/// The suffix of the `holderIdentity` of `release --hand-back-jobs`. It ends like that of an observer, so that the
+/// commands of releases up to 0.5.0 do not take it for a leader.
+pub(crate) const HAND_BACK_SUFFIX: &str = "_hand-back_observer";
 
 /// How far the caller's clock may be ahead of the leader's.
 const CLOCK_SKEW: TimeDelta = TimeDelta::seconds(30);
@@ -30,26 +33,55 @@ pub(crate) enum Leader {
     Elected(String),
     /// The holder only observes, so adopted CronJobs have had no controller since it acquired the Lease.
     Observer { holder: String, since: WallTime },
-    /// The Lease was released or has expired.
+    /// The Lease was released or has expired, or `release --hand-back-jobs` holds it.
     Absent { since: WallTime },
     /// No Lease was found. The controller is not installed, or runs without leader election.
     NoLease,
 }
 
-impl Leader {
-    fn of(lease: &Lease, now: WallTime) -> Self {
-        let Some(spec) = &lease.spec else { return Self::NoLease };
+/// The fields of a Lease that has been held.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LeaseState {
+    /// Empty if the Lease was released.
+    pub(crate) holder: String,
+    pub(crate) acquired: WallTime,
+    pub(crate) renewed: WallTime,
+    pub(crate) duration: TimeDelta,
+}
+
+impl LeaseState {
+    pub(crate) fn of(lease: &Lease) -> Option<Self> {
+        let spec = lease.spec.as_ref()?;
         let wall = |MicroTime(at): &MicroTime| WallTime::from_timestamp(at.as_second(), 0);
-        let Some(since) = spec.renew_time.as_ref().and_then(wall) else { return Self::NoLease };
-        let duration = TimeDelta::seconds(spec.lease_duration_seconds.unwrap_or(0).into());
-        let holder =
-            spec.holder_identity.clone().filter(|holder| !holder.is_empty() && now - since <= duration + CLOCK_SKEW);
-        match holder {
-            Some(holder) if holder.ends_with(OBSERVER_SUFFIX) => {
-                Self::Observer { holder, since: spec.acquire_time.as_ref().and_then(wall).unwrap_or(since) }
-            }
-            Some(holder) => Self::Elected(holder),
-            None => Self::Absent { since },
+        let renewed = wall(spec.renew_time.as_ref()?)?;
+        Some(Self {
+            holder: spec.holder_identity.clone().unwrap_or_default(),
+            acquired: spec.acquire_time.as_ref().and_then(wall).unwrap_or(renewed),
+            renewed,
+            duration: TimeDelta::seconds(spec.lease_duration_seconds.unwrap_or(0).into()),
+        })
+    }
+
+    pub(crate) fn is_held_for_hand_back(&self) -> bool {
+        self.holder.ends_with(HAND_BACK_SUFFIX)
+    }
+
+    /// The last renewal by a controller. `release --hand-back-jobs` keeps that time in `acquireTime`.
+    pub(crate) fn last_renewal_by_controller(&self) -> WallTime {
+        if self.is_held_for_hand_back() { self.acquired } else { self.renewed }
+    }
+}
+
+impl Leader {
+    pub(crate) fn of(lease: &Lease, now: WallTime) -> Self {
+        let Some(state) = LeaseState::of(lease) else { return Self::NoLease };
+        let has_expired = now - state.renewed > state.duration + CLOCK_SKEW;
+        if state.holder.is_empty() || has_expired || state.is_held_for_hand_back() {
+            Self::Absent { since: state.last_renewal_by_controller() }
+        } else if state.holder.ends_with(OBSERVER_SUFFIX) {
+            Self::Observer { holder: state.holder, since: state.acquired }
+        } else {
+            Self::Elected(state.holder)
         }
     }
 
@@ -63,11 +95,18 @@ impl Leader {
     }
 }
 
+pub(crate) fn lease_path(lease: &ObjectKey) -> String {
+    format!("{}/{}", collection::<Lease>(Some(&lease.namespace)), percent::encode(&lease.name))
+}
+
+/// Returns `None` if the Lease does not exist.
+pub(crate) async fn read_lease(client: &Client, lease: &ObjectKey) -> Result<Option<Lease>, ApiFailure> {
+    let Some(lease) = client.find(&lease_path(lease)).await? else { return Ok(None) };
+    serde_json::from_value(lease).map_err(|error| ApiFailure::unreadable(error.to_string()))
+}
+
 pub(crate) async fn read_leader(client: &Client, lease: &ObjectKey, now: WallTime) -> Result<Leader, ApiFailure> {
-    let path = format!("{}/{}", collection::<Lease>(Some(&lease.namespace)), percent::encode(&lease.name));
-    let Some(lease) = client.find(&path).await? else { return Ok(Leader::NoLease) };
-    let lease = serde_json::from_value(lease).map_err(|error| ApiFailure::unreadable(error.to_string()))?;
-    Ok(Leader::of(&lease, now))
+    Ok(read_lease(client, lease).await?.map_or(Leader::NoLease, |lease| Leader::of(&lease, now)))
 }
 
 /// Reads `lease` if it is given. Otherwise it tries the default Lease, and then searches the cluster, or failing that

@@ -7,7 +7,7 @@
 use anyhow::Context;
 use serde_json::{Value, json};
 
-use crate::model::{Adoption, DEADLINE_ANNOTATION, MANAGED_LABEL};
+use crate::model::{Adoption, DEADLINE_ANNOTATION, HAND_BACK_ANNOTATION, Lapse, MANAGED_LABEL};
 use crate::plan::{RunPolicy, is_policy_key};
 
 /// The fields of a CronJob that `adopt`, `release` and `doctor` examine.
@@ -19,6 +19,10 @@ pub(crate) struct Marks {
     spec_deadline_s: Option<i64>,
     /// The annotation that holds the real deadline of an adopted CronJob.
     annotated_deadline: Option<String>,
+    /// Whether the run history shows that it was adopted when it lost the label.
+    has_lost_label: bool,
+    /// Whether `release --hand-back-jobs` has begun to replace its Jobs, and has not finished.
+    pub(crate) is_being_handed_back: bool,
     /// Keys of the annotations that only this controller applies.
     pub(crate) policies: Vec<String>,
     /// `managedBy` of the Job template.
@@ -26,13 +30,15 @@ pub(crate) struct Marks {
 }
 
 impl Marks {
-    pub(crate) fn of(cronjob: &Value) -> Self {
+    pub(crate) fn of(cronjob: &Value, lapse: Option<Lapse>) -> Self {
         let annotations = &cronjob["metadata"]["annotations"];
         let keys = annotations.as_object().into_iter().flat_map(|map| map.keys());
         Self {
             label: cronjob["metadata"]["labels"][MANAGED_LABEL].as_str().map(str::to_owned),
             spec_deadline_s: cronjob["spec"]["startingDeadlineSeconds"].as_i64(),
             annotated_deadline: annotations[DEADLINE_ANNOTATION].as_str().map(str::to_owned),
+            has_lost_label: lapse == Some(Lapse::LostLabel),
+            is_being_handed_back: annotations[HAND_BACK_ANNOTATION].is_string(),
             policies: keys.filter(|key| is_policy_key(key)).cloned().collect(),
             managed_by: cronjob["spec"]["jobTemplate"]["spec"]["managedBy"].as_str().map(str::to_owned),
         }
@@ -43,9 +49,10 @@ impl Marks {
     }
 
     /// Whether `spec.startingDeadlineSeconds` is 0 because of an adoption, rather than being the real deadline. This is
-    /// also true if the label has been lost but the deadline annotation remains.
+    /// also true if the label has been lost but the deadline annotation or the run history shows the adoption.
     pub(crate) fn has_placeholder_deadline(&self) -> bool {
-        self.adoption() == Adoption::Marked || self.spec_deadline_s == Some(0) && self.annotated_deadline.is_some()
+        let was_adopted = self.annotated_deadline.is_some() || self.has_lost_label;
+        self.adoption() == Adoption::Marked || self.spec_deadline_s == Some(0) && was_adopted
     }
 
     /// Why `adopt` skips the CronJob unless the user gives its name, or `None` if it does not.

@@ -17,7 +17,10 @@ mod scope;
 pub(crate) use calendar::{read_calendars, read_config_maps};
 pub(crate) use cronjobs::Purpose;
 pub(crate) use invocation::Invocation;
-pub(crate) use lease::{DEFAULT_LEASE, FIELD_MANAGER, Leader, OBSERVER_SUFFIX, find_leader, list_leases, read_leader};
+pub(crate) use lease::{
+    DEFAULT_LEASE, FIELD_MANAGER, HAND_BACK_SUFFIX, Leader, LeaseState, OBSERVER_SUFFIX, find_leader, lease_path,
+    list_leases, read_leader, read_lease,
+};
 pub(crate) use marks::Marks;
 pub(crate) use ownership::{ConflictingOwner, FieldOwners, FieldPath, is_readopted};
 pub(crate) use record::{Controller, CronJobRecord};

@@ -50,7 +50,7 @@ impl From<Role> for Controller {
     fn from(role: Role) -> Self {
         match role {
             Role::Runs => Self::Ours,
-            Role::Observes | Role::Ignores => Self::Other,
+            Role::Observes | Role::Unattended | Role::Ignores => Self::Other,
         }
     }
 }
@@ -125,13 +125,15 @@ impl CronJobRecord {
     /// The label, deadline and annotations that adopt the CronJob. They are read from [`Self::json`], so the record
     /// must hold the whole object.
     pub(crate) fn marks(&self) -> &Marks {
-        self.marks.get_or_init(|| Marks::of(&self.json()))
+        self.marks.get_or_init(|| Marks::of(&self.json(), self.half_adoption(self.history.get())))
     }
 
     /// Whether this CronJob is affected by our controller's Lease having had no leader since `since`. A later write by
-    /// our controller shows that it is not: another installation runs it, or one without leader election.
+    /// our controller shows that it is not: another installation runs it, or one without leader election. A write that
+    /// notes a lapse comes from an installation that only observes.
     pub(crate) fn is_unattended_since(&self, since: WallTime) -> bool {
-        self.controller == Controller::Ours && self.written_by_us.is_none_or(|at| at <= since + LAST_WRITES)
+        let has_later_write = self.written_by_us.is_some_and(|at| at > since + LAST_WRITES);
+        self.controller == Controller::Ours && (!has_later_write || self.history.get().lapsed.is_some())
     }
 
     pub(crate) fn path(&self) -> String {

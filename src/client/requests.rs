@@ -138,6 +138,11 @@ impl Client {
         self.write(Method::POST, path, JSON, object).await
     }
 
+    /// Replaces an object, which must have its `resourceVersion`. Returns `None` in a client-side dry run.
+    pub(crate) async fn replace(&self, path: &str, object: Vec<u8>) -> Result<Option<Value>, ApiFailure> {
+        self.write(Method::PUT, path, JSON, object).await
+    }
+
     /// Deletes the object at `path` if it has this `uid`. Returns `None` in a client-side dry run.
     pub(crate) async fn delete(&self, path: &str, uid: &Uid, propagation: &str) -> Result<Option<Value>, ApiFailure> {
         // If a DELETE has a body, the API server reads `dryRun` from the body and ignores the query parameter.

@@ -13,12 +13,14 @@ use super::leader_loop::LeaderLoop;
 use super::namespaces::{instances, warn_of_missing};
 use super::readiness::Readiness;
 use super::scheduler_queue::SchedulerQueue;
-use super::{Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by};
+use super::{
+    Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by, rejections,
+};
 use crate::cache::{CacheSource, Caches, Needs};
 use crate::clock::Clock;
 use crate::cluster::{
-    ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventTask,
-    LeaderMetrics, Leadership, ReadLimit, ReflectorMetrics, RequestMetrics, Validity, event_recorder,
+    ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventRecorder,
+    EventTask, LeaderMetrics, Leadership, ReadLimit, ReflectorMetrics, RequestMetrics, Validity, event_recorder,
 };
 use crate::model::Flavor;
 use crate::telemetry::{ControllerMetrics, Health, Heartbeat, JobMetrics, Registry, RunMetrics, Scope};
@@ -61,6 +63,7 @@ pub struct Manager {
     /// One for each namespace scope.
     caches: Vec<Caches>,
     controllers: Vec<Arc<Instances>>,
+    recorder: EventRecorder,
     events: EventTask,
     candidate: Option<Candidate>,
     needs_managed_by: bool,
@@ -173,6 +176,7 @@ impl Manager {
             run_options,
             caches,
             controllers,
+            recorder,
             events,
             candidate,
             needs_managed_by,
@@ -201,6 +205,7 @@ impl Manager {
             run_options,
             caches,
             controllers,
+            recorder,
             events,
             candidate,
             needs_managed_by,
@@ -230,6 +235,7 @@ impl Manager {
             let probing = heartbeat::run(notifier.clone(), controllers.clone(), readiness.clone());
             background.spawn(watching.clone().run_until_cancelled_owned(probing));
         }
+        background.spawn(watching.clone().run_until_cancelled_owned(rejections::run(notifier.clone(), recorder)));
         background.spawn(async move { notifier.run(until).await });
         if needs_managed_by {
             background.spawn(watching.clone().run_until_cancelled_owned(managed_by::check(watches.clone())));

@@ -28,6 +28,7 @@ mod namespaces;
 mod object_recorder;
 mod readiness;
 mod registry;
+mod rejections;
 mod run_options;
 mod scheduler_queue;
 pub mod shadow;

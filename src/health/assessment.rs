@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Run;
 use crate::model::{
-    Health, History, IncidentCondition, Kinds, NotificationKind, RunKey, SuccessClock, Suspension, WallTime,
+    Health, History, IncidentCondition, Kinds, Lapse, NotificationKind, RunKey, SuccessClock, Suspension, WallTime,
 };
 
 /// Why a CronJob is not `Healthy`.
@@ -25,6 +25,8 @@ pub(crate) struct HealthReason {
     pub(crate) is_over: bool,
     /// Whether a user has suspended or paused the CronJob since the problem began. It then fires no alert.
     pub(crate) is_acknowledged: bool,
+    /// Set if the problem is the CronJob's adoption.
+    pub(crate) lapse: Option<Lapse>,
 }
 
 /// The current state of one of the two conditions of an incident.
@@ -80,6 +82,11 @@ impl HealthReason {
         }
     }
 
+    /// Whether the problem lies in how the CronJob is set up, and not in one of its runs.
+    pub(super) fn is_about_configuration(&self) -> bool {
+        self.health == Health::Invalid || self.lapse.is_some()
+    }
+
     /// The container's output that a notification of this reason has.
     pub(crate) fn output(&self) -> Option<&str> {
         self.job.as_ref().filter(|run| run.is(&self.notified_run()))?.output()
@@ -95,6 +102,7 @@ impl HealthReason {
             began: at,
             is_over: false,
             is_acknowledged: false,
+            lapse: None,
         }
     }
 

@@ -136,7 +136,8 @@ impl IncidentChange {
     ) -> Option<IncidentCondition> {
         let Some(most_urgent) = state.reasons.first() else { return self.end_condition(stored, assessment) };
         // A user may apply a calendar or an upstream CronJob a moment after the CronJob that refers to it.
-        let since = if most_urgent.health == Health::Invalid { self.now + GRACE } else { self.now };
+        let is_delayed = most_urgent.health == Health::Invalid && most_urgent.lapse.is_none();
+        let since = if is_delayed { self.now + GRACE } else { self.now };
         if !is_unended(stored.as_ref()) {
             if most_urgent.is_acknowledged {
                 return None;
@@ -242,15 +243,17 @@ impl IncidentChange {
         let mut notified_now: Vec<Arc<str>> = Vec::new();
         for reason in reasons {
             let kind = reason.health.kind();
+            // An earlier problem must not hide for an hour that the CronJob has lost its controller.
+            let is_new_lapse = reason.lapse.is_some() && condition.notified_at < reason.began;
             let mut to = Vec::new();
             for recipient in &route.0 {
                 if !recipient.changes.contains(kind) || notified_now.contains(&recipient.name) {
                     continue;
                 }
                 let is_new = !notified.contains(&recipient.name);
-                let is_chat = !recipient.runs.contains(kind);
+                let is_chat = recipient.is_chat_for(kind);
                 let needs_reminder = has_changed && is_chat;
-                if is_new || (needs_reminder && remind_at <= self.now) {
+                if is_new || is_new_lapse || (needs_reminder && remind_at <= self.now) {
                     to.push(recipient.name.clone());
                     if recipient.gets_output && has_output {
                         condition.without_output.retain(|name| *name != recipient.name);

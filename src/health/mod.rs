@@ -31,7 +31,7 @@ pub(crate) use self::incident::{IncidentChange, advance};
 pub(crate) use self::progress::{Active, Queued, STARTUP};
 pub(crate) use self::run::{Run, RunOutcome, RunSource, display_as_serialized};
 use self::stop::Stop;
-use crate::model::{Health, History, WallTime, earlier_of};
+use crate::model::{Health, History, Lapse, WallTime, earlier_of};
 use crate::plan::{CronJobObject, InvalidSchedule, PendingRuns, Plan};
 use crate::schedule::Zone;
 
@@ -65,6 +65,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) has_other_times: bool,
     /// Whether `spec.startingDeadlineSeconds: 0` keeps the built-in controller from starting any run.
     pub(crate) has_zero_deadline: bool,
+    pub(crate) lapse: Option<Lapse>,
     /// The field manager that set `spec.suspend`.
     pub(crate) suspended_by: Option<&'a str>,
     /// A time at which `spec.suspend` was already true.
@@ -162,7 +163,9 @@ impl Facts<'_> {
 
     /// The run that cannot start or does not end.
     fn stuck(&self, delay: Option<&HealthReason>, stop: &Stop, timer: &mut Timer) -> Option<HealthReason> {
-        let mut reason = if let Some(invalid) = self.invalid() {
+        let mut reason = if let Some(lapse) = self.lasting_lapse(timer) {
+            lapse
+        } else if let Some(invalid) = self.invalid() {
             invalid
         } else if let Some(stuck_job) = self.stuck_job(stop, timer) {
             stuck_job
@@ -181,7 +184,8 @@ impl Facts<'_> {
         let Some(stuck) = stuck else { return problems };
         // A stuck run does not hide the failure of a later one.
         let is_later_failure = |other: &HealthReason| {
-            stuck.health == Health::Blocked && other.health == Health::Failing && other.run.at > stuck.run.at
+            let is_stuck_run = stuck.health == Health::Blocked && stuck.lapse.is_none();
+            is_stuck_run && other.health == Health::Failing && other.run.at > stuck.run.at
         };
         let index = match problems.iter().position(is_later_failure) {
             Some(failure) => failure + 1,
@@ -199,7 +203,7 @@ impl Facts<'_> {
             shown.message = format!("{}. {}", shown.message, stopped.message);
             return Some(shown);
         }
-        if let Some(general) = self.invalid().or_else(|| self.outage()) {
+        if let Some(general) = self.lapsed().or_else(|| self.invalid()).or_else(|| self.outage()) {
             return Some(general);
         }
         if let Some(worst) = worst {

@@ -180,7 +180,7 @@ impl Facts<'_> {
     fn successes_needed(&self, stored: &IncidentCondition, current: Option<&HealthReason>) -> u8 {
         let Some(ended) = stored.ended else { return stored.needs };
         let Some(current) = current else { return 0 };
-        if self.now - ended >= FLAPS_WITHIN || current.health == Health::Invalid {
+        if self.now - ended >= FLAPS_WITHIN || current.is_about_configuration() {
             return 0;
         }
         // If the same run is stuck again, that is not flapping, but the run has to succeed to end the condition.

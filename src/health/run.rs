@@ -61,6 +61,9 @@ pub(crate) struct Run {
     /// In one word, what is wrong with the last of those upstreams, or with the Jobs that fill the run's pool.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) root_cause: Option<String>,
+    /// Without a `root_cause`: when the wait for the upstream has lasted too long.
+    #[serde(skip)]
+    pub(crate) routine_until: Option<WallTime>,
     /// When the controller outage began that keeps or kept the run from starting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) no_leader_since: Option<WallTime>,
@@ -103,6 +106,7 @@ impl Run {
             blocked_by: None,
             waits_for: Vec::new(),
             root_cause: None,
+            routine_until: None,
             no_leader_since: None,
             request: None,
             delay_seconds: None,

@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use super::{Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
-use crate::model::{Health, RunKey, WallTime, earlier_of, later_of};
+use crate::model::{Health, Lapse, MANAGED_LABEL, RunKey, WallTime, earlier_of, later_of};
 use crate::plan::Budget;
 
 /// How far `status.lastScheduleTime` may be ahead of `now`. The CronJob may have been read well after `now` was taken.
@@ -26,6 +26,42 @@ impl Facts<'_> {
     /// The reason `Blocked`, if this controller has no leader.
     pub(super) fn outage(&self) -> Option<HealthReason> {
         Some(self.general(Health::Blocked, text::no_leader(self.no_leader_since?, self.now, self.zone)))
+    }
+
+    /// The reason for an adoption that has stopped working.
+    pub(super) fn lapsed(&self) -> Option<HealthReason> {
+        let (health, cause, message) = match self.lapse? {
+            Lapse::OnlyObserved => (
+                Health::Blocked,
+                "OnlyObserved",
+                "It is adopted, but cronjob-controller only observes, so no controller starts its runs. Upgrade to the \
+                 managed preset, or release it"
+                    .to_owned(),
+            ),
+            Lapse::LostLabel => (
+                Health::Invalid,
+                "HalfAdopted",
+                format!(
+                    "It has lost the label {MANAGED_LABEL} and spec.startingDeadlineSeconds is still 0, so no \
+                     controller starts its runs. Adopt it again, or release it"
+                ),
+            ),
+            Lapse::RestoredDeadline => (
+                Health::Invalid,
+                "HalfAdopted",
+                "spec.startingDeadlineSeconds is no longer 0, so the built-in controller starts its runs and ignores \
+                 its policies. Adopt it again, or release it"
+                    .to_owned(),
+            ),
+        };
+        Some(HealthReason { cause: Some(cause.to_owned()), lapse: self.lapse, ..self.general(health, message) })
+    }
+
+    /// Like [`Self::lapsed`], once the lapse has lasted long enough to be announced.
+    pub(super) fn lasting_lapse(&self, timer: &mut Timer) -> Option<HealthReason> {
+        let reason = self.lapsed()?;
+        let began = self.history().lapsed? + Lapse::ANNOUNCED_AFTER;
+        timer.has_passed(began).then_some(HealthReason { began, ..reason })
     }
 
     /// The reason `Invalid`, if the spec, the status or an annotation lets no run start.
@@ -54,6 +90,8 @@ impl Facts<'_> {
         }
         let mut message = newest.message.clone()?;
         if newest.is_routine_wait() {
+            // At that time the run gets a root cause.
+            newest.routine_until.inspect(|until| _ = timer.has_passed(*until));
             return Some(HealthReason::about(Health::Waiting, message, newest));
         }
         let Unstarted { scheduled_time, due_since } = self.first_unstarted(stop.resumed)?;

@@ -30,9 +30,11 @@ impl Stop {
 
     pub(super) fn acknowledges(&self, reason: &HealthReason) -> bool {
         let Some(stopped) = &self.reason else { return false };
-        match reason.health {
+        if reason.is_about_configuration() {
             // A pause ends by itself, and the runs after it would not start, so only a suspension acknowledges this.
-            Health::Invalid => stopped.health == Health::Suspended,
+            return stopped.health == Health::Suspended;
+        }
+        match reason.health {
             // The clock of `succeed-within` stands still during a stop, so this problem began before it.
             Health::Behind => true,
             _ => Some(reason.began) <= self.acknowledged_through,

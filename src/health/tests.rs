@@ -117,6 +117,7 @@ impl Case {
             is_observed: false,
             has_other_times: false,
             has_zero_deadline: false,
+            lapse: None,
             suspended_by: None,
             suspended_at: None,
             no_leader_since: None,

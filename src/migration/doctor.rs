@@ -14,14 +14,13 @@ use super::jobs::JobEntry;
 use super::logs::check_logs;
 use super::owners::warn_of_conflicting_owners;
 use super::permissions::NeededPermissions;
-use super::receivers::check_receivers;
+use super::receivers::{Receivers, check_heartbeat, check_receivers, check_rejected_notifications};
 use super::rejections::check_rejections;
 use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection};
 use crate::api::rfc3339;
-use crate::client::{Leader, read_calendars};
+use crate::client::{Controller, Leader, read_calendars};
 use crate::controllers::managed_by;
-use crate::model::{Adoption, RUN_FINALIZER, StoredHistory, WallTime};
-use crate::notify::Directory;
+use crate::model::{Adoption, OBSERVED_LABEL, RUN_FINALIZER, StoredHistory, WallTime};
 use crate::plan::CronJobObject;
 use crate::query::{CronJobSnapshot, NamespaceSnapshot};
 use crate::reconcile::unrecorded::unlisted_job_warning;
@@ -37,7 +36,7 @@ pub(crate) async fn check_installation(
     client: &Client,
     scope: &CommandScope,
     installation: &Installation,
-    receivers: &anyhow::Result<Directory>,
+    receivers: &anyhow::Result<Receivers>,
     report: &dyn CommandReporter,
 ) -> anyhow::Result<()> {
     check_version(client, report).await?;
@@ -63,6 +62,7 @@ pub(crate) async fn check_installation(
     let needs = NeededPermissions::of(scope, installation, &cronjobs, &jobs, only_observes);
     needs.check(client, scope, &installation.service_account, report).await;
     check_receivers(&cronjobs, receivers, report);
+    check_rejected_notifications(client, scope, report).await;
     check_logs(&cronjobs, report);
     check_active_lists(&cronjobs, &jobs, read_at, report);
     for pod in scope.pods_held_too_long(client, &jobs, installation, report).await {
@@ -74,6 +74,7 @@ pub(crate) async fn check_installation(
         return Ok(());
     }
     check_marks(client, &cronjobs, report);
+    check_heartbeat(&cronjobs, receivers, report);
     let calendars = read_calendars(client, &cronjobs, report).await;
     for calendar in calendars.values() {
         let ending = calendar.ending(installation.clock.wall(), Zone::UTC);
@@ -128,7 +129,7 @@ fn check_observed(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Comm
     }
 }
 
-/// Reports each CronJob whose chain of `after` dependencies is broken.
+/// Reports each CronJob whose chain of `after` dependencies is broken, or that waits for one without a run history.
 fn check_chains(scope: &CommandScope, cronjobs: &[CronJobRecord], report: &dyn CommandReporter) {
     let snapshot_of = |record: &CronJobRecord| {
         let cronjob = CronJobRecord::of(record.flavor, CronJobObject::clone(record), record.controller).into();
@@ -136,8 +137,19 @@ fn check_chains(scope: &CommandScope, cronjobs: &[CronJobRecord], report: &dyn C
     };
     let all_cronjobs = NamespaceSnapshot::new(cronjobs.iter().map(snapshot_of), scope.api.is_none());
     for entry in cronjobs.iter().filter(|entry| !entry.policy().after.is_empty()) {
-        if let Some(chain) = snapshot_of(entry).among(&all_cronjobs).broken_chain() {
+        let dependent = snapshot_of(entry).among(&all_cronjobs);
+        if let Some(chain) = dependent.broken_chain() {
             report.error(format!("{entry}: {}", chain.problem()));
+        }
+        for upstream in dependent.after().iter().filter_map(|name| dependent.upstream(&*all_cronjobs, name)) {
+            let upstream = upstream.cronjob;
+            if upstream.controller != Controller::Ours && upstream.is_left_to_owner() {
+                report.warning(format!(
+                    "{entry} waits for {upstream}, which has an owner and so gets no run history. A success counts \
+                     only while its Job exists. If the owner tolerates the annotation, add the label \
+                     {OBSERVED_LABEL}=true"
+                ));
+            }
         }
     }
 }

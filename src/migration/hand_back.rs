@@ -4,19 +4,24 @@
 //! `spec.managedBy` is immutable. So each Job is deleted with orphan propagation and created again without the field,
 //! and the built-in controller adopts the running Pods through the old selector. The manifest is saved to a local file
 //! before the deletion. If the command is interrupted, repeating it creates the Jobs from the files that are left.
+//!
+//! While a Job is missing, nothing shows that its run goes on. So the CronJob has [`HAND_BACK_ANNOTATION`] from before
+//! the first deletion until it is released. That keeps a leader from starting runs, and a command that lacks the saved
+//! files from releasing it.
 
 use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, anyhow, bail, ensure};
 use serde_json::{Value, json};
 
 use super::jobs::JobEntry;
+use super::lease_hold::LeaseHold;
 use super::{Client, CommandReporter, CronJobRecord, DryRun, adopt};
 use crate::api::{decode_pod, pods_path, wire};
-use crate::model::{Flavor, Pod, PodPhase, RUN_FINALIZER};
+use crate::model::{Flavor, HAND_BACK_ANNOTATION, Pod, PodPhase, RUN_FINALIZER};
 use crate::util::percent;
 
 /// The directory for the saved manifests, relative to the working directory.
@@ -31,13 +36,51 @@ const SETTLE: Duration = Duration::from_secs(1);
 pub(super) struct HandBack<'a> {
     pub(super) client: &'a Client,
     pub(super) report: &'a dyn CommandReporter,
+    pub(super) hold: Option<&'a LeaseHold<'a>>,
+}
+
+/// The directory for the saved manifests of one CronJob. It exists as long as the CronJob has the annotation.
+fn folder_of(entry: &CronJobRecord) -> PathBuf {
+    Path::new(FOLDER).join(percent::encode(entry.uid.as_str()).to_string())
+}
+
+/// Fails if a hand-back of the CronJob has begun that this command cannot finish.
+pub(super) fn check_unfinished(entry: &CronJobRecord, hands_back: bool) -> anyhow::Result<()> {
+    ensure!(
+        !entry.marks().is_being_handed_back || hands_back && folder_of(entry).is_dir(),
+        "a hand-back of its Jobs has begun, so one of them may be missing while its Pods run. Repeat release \
+         --hand-back-jobs in the directory that has {}. If that is lost, remove the annotation {HAND_BACK_ANNOTATION} \
+         once the Pods have ended",
+        folder_of(entry).display()
+    );
+    Ok(())
+}
+
+/// Removes what is left of the hand-back of a released CronJob.
+pub(super) async fn finish(client: &Client, entry: &mut CronJobRecord) -> anyhow::Result<()> {
+    set_annotation(client, entry, false).await?;
+    if client.dry_run == DryRun::None {
+        // `remove_dir` fails on a directory that is not empty, so no saved manifest is lost.
+        let _kept = fs::remove_dir(folder_of(entry)).and_then(|()| fs::remove_dir(FOLDER));
+    }
+    Ok(())
+}
+
+async fn set_annotation(client: &Client, entry: &mut CronJobRecord, is_set: bool) -> anyhow::Result<()> {
+    let patch = json!({"metadata": {"annotations": {HAND_BACK_ANNOTATION: is_set.then_some("true")}}});
+    let make_patch = |live: &CronJobRecord| Ok((live.marks().is_being_handed_back != is_set).then(|| patch.clone()));
+    entry.update(client, "", make_patch).await.with_context(|| format!("cannot change {HAND_BACK_ANNOTATION}"))?;
+    Ok(())
 }
 
 impl HandBack<'_> {
     /// Hands back the `jobs` of one CronJob. After an error, one of them may exist only in the folder.
     pub(super) async fn run(&self, entry: &mut CronJobRecord, jobs: &[&JobEntry]) -> anyhow::Result<()> {
-        let folder = Path::new(FOLDER).join(percent::encode(entry.uid.as_str()).to_string());
+        let folder = folder_of(entry);
         if !jobs.is_empty() {
+            if let Some(hold) = self.hold {
+                hold.renew().await?;
+            }
             // Adopt the CronJob first, so that the built-in CronJob controller starts no run while the active Job is
             // missing.
             adopt::mark(self.client, entry).await?;
@@ -55,14 +98,14 @@ impl HandBack<'_> {
                 self.report.info(format!("{job} handed back{}", self.client.suffix()));
             }
         }
-        if self.client.dry_run == DryRun::None {
-            for file in saved_manifests(&folder).with_context(|| format!("cannot read {}", folder.display()))? {
-                let again = || format!("repeat the command in this directory; the Job is saved in {}", file.display());
-                self.recreate(&file).await.with_context(again)?;
-            }
+        if self.client.dry_run != DryRun::None {
+            return Ok(());
         }
-        // `remove_dir` fails on a directory that is not empty, so no saved manifest is lost.
-        let _kept = fs::remove_dir(&folder).and_then(|()| fs::remove_dir(FOLDER));
+        for file in saved_manifests(&folder).with_context(|| format!("cannot read {}", folder.display()))? {
+            let again = || format!("repeat the command in this directory; the Job is saved in {}", file.display());
+            set_annotation(self.client, entry, true).await?;
+            self.recreate(&file).await.with_context(again)?;
+        }
         Ok(())
     }
 

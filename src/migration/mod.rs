@@ -17,6 +17,7 @@ mod hand_back;
 mod held_pods;
 mod installation;
 mod jobs;
+mod lease_hold;
 mod logs;
 mod owners;
 mod permissions;
@@ -29,8 +30,8 @@ mod waiters;
 pub(crate) use adopt::{adopt, adoption_patches};
 pub(crate) use doctor::{check_installation, check_uninstall};
 pub(crate) use installation::Installation;
-pub(crate) use receivers::leader_config;
-pub(crate) use release::{UnfinishedJobs, release};
+pub(crate) use receivers::{Receivers, leader_config};
+pub(crate) use release::{ReleaseOptions, UnfinishedJobs, release};
 
 use crate::client::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Purpose, Selection};
 

@@ -1,18 +1,38 @@
-//! A check of `doctor`: compares the notification receivers in the running controller's configuration with those that
-//! the CronJobs name in their `notify` annotation.
+//! The checks of `doctor` about notifications: whether the receivers in the running controller's configuration fit
+//! those that the CronJobs name, whether one of them rejects notifications, and whether there is a heartbeat.
+
+use std::collections::BTreeSet;
 
 use anyhow::{Context, bail, ensure};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Event, Pod};
+use kube::api::ListParams;
 use serde_json::Value;
 
-use super::{Client, CommandReporter, CronJobRecord, Installation};
+use super::{Client, CommandReporter, CommandScope, CronJobRecord, Installation};
 use crate::client::{Leader, collection};
-use crate::notify::Directory;
+use crate::model::{Adoption, REJECTED_REASON};
+use crate::notify::{Directory, NotificationConfig};
 use crate::plan::PREFIX;
 use crate::util::percent;
 
 /// The chart keeps the configuration file in this annotation of the Pods.
 const CONFIG_ANNOTATION: &str = "cronjob-controller.dev/config";
+
+/// How many rejections are reported.
+const MAX_REJECTIONS: usize = 10;
+
+/// What `doctor` needs of the controller's configuration.
+#[derive(Default)]
+pub(crate) struct Receivers {
+    directory: Directory,
+    has_heartbeat: bool,
+}
+
+impl Receivers {
+    pub(crate) fn of(config: &NotificationConfig) -> Self {
+        Self { directory: config.directory(), has_heartbeat: config.heartbeat.is_some() }
+    }
+}
 
 /// Reads the leader's configuration file from an annotation of its Pod. Returns `None` if the leader runs without a
 /// file, and fails if it may have one that is not in the annotation.
@@ -46,12 +66,13 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// Warns about each receiver that no CronJob uses, and reports an error for each unknown receiver that a CronJob names.
-/// `directory` holds the configured receivers, or the reason why they could not be read.
+/// `receivers` holds the configured ones, or the reason why they could not be read.
 pub(super) fn check_receivers(
     cronjobs: &[CronJobRecord],
-    directory: &anyhow::Result<Directory>,
+    receivers: &anyhow::Result<Receivers>,
     report: &dyn CommandReporter,
 ) {
+    let directory = receivers.as_ref().map(|receivers| &receivers.directory);
     let subscriptions = || cronjobs.iter().map(|entry| (&*entry.key.namespace, entry.subscription()));
     for name in directory.iter().flat_map(|directory| directory.unused(subscriptions())) {
         report.warning(format!(
@@ -69,4 +90,36 @@ pub(super) fn check_receivers(
             Err(error) => return report.warning(format!("cannot check the receivers: {error:#}; pass --config")),
         }
     }
+}
+
+/// Warns if CronJobs are adopted, and nothing outside the cluster would notice that the installation is gone.
+pub(super) fn check_heartbeat(
+    cronjobs: &[CronJobRecord],
+    receivers: &anyhow::Result<Receivers>,
+    report: &dyn CommandReporter,
+) {
+    let has_adopted = cronjobs.iter().any(|entry| entry.adoption == Adoption::Marked);
+    if has_adopted && receivers.as_ref().is_ok_and(|receivers| !receivers.has_heartbeat) {
+        report.warning(
+            "CronJobs are adopted, but there is no heartbeat, so they would stop unnoticed if the installation were \
+             deleted; set notifications.heartbeat"
+                .to_owned(),
+        );
+    }
+}
+
+/// Warns of the receivers that have rejected notifications. The leader repeats its event until a receiver accepts one.
+pub(super) async fn check_rejected_notifications(client: &Client, scope: &CommandScope, report: &dyn CommandReporter) {
+    let selectors = ListParams::default().fields(&format!("involvedObject.kind=CronJob,reason={REJECTED_REASON}"));
+    let mut messages = BTreeSet::new();
+    for namespace in &scope.namespaces {
+        let visit = |text: &str| {
+            let event: Option<Event> = serde_json::from_str(text).ok();
+            messages.extend(event.and_then(|event| event.message));
+        };
+        if let Err(failure) = client.list_text(&collection::<Event>(namespace.as_deref()), &selectors, visit).await {
+            return report.warning(format!("cannot check whether a receiver rejects notifications: {failure}"));
+        }
+    }
+    messages.into_iter().take(MAX_REJECTIONS).for_each(|message| report.warning(message));
 }

@@ -10,19 +10,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use futures::{StreamExt, stream};
 use tokio::time::Instant;
 
-use super::hand_back::HandBack;
+use super::hand_back::{self, HandBack};
 use super::jobs::JobEntry;
+use super::lease_hold::LeaseHold;
 use super::record::recorded_status;
 use super::waiters::Waiters;
 use super::{
     CONCURRENCY, Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection,
 };
 use crate::api::{status_patch, wire};
-use crate::client::{FieldPath, Leader, Marks, find_leader};
+use crate::client::{FieldPath, Marks};
 use crate::model::{Adoption, MANAGED_LABEL, Uid};
 use crate::reconcile::finalizer::owner_of;
 
@@ -36,14 +37,19 @@ const MAX_WAIT: Duration = Duration::from_secs(365 * 86_400);
 type JobsByOwner = BTreeMap<Uid, Vec<JobEntry>>;
 
 /// What to do about the Jobs that only the installation's Job controller can finish.
-#[derive(Clone, Copy)]
 pub(crate) enum UnfinishedJobs {
     /// Only report them.
     Report,
     /// `--wait`: wait this long for them, and for the runs that are waiting for a pool or for another CronJob.
     Wait(Duration),
-    /// `--hand-back-jobs`: recreate them for the built-in Job controller.
-    HandBack,
+    /// `--hand-back-jobs`: recreate them for the built-in Job controller, and hold the Lease as `identity` meanwhile.
+    HandBack { identity: String },
+}
+
+pub(crate) struct ReleaseOptions {
+    pub(crate) unfinished: UnfinishedJobs,
+    /// `--without-policies`: release only the CronJobs that have no policy.
+    pub(crate) without_policies: bool,
 }
 
 /// Releases the selected CronJobs.
@@ -52,63 +58,20 @@ pub(crate) async fn release(
     scope: &CommandScope,
     selection: &Selection,
     installation: &Installation,
-    unfinished: UnfinishedJobs,
+    options: &ReleaseOptions,
     report: &dyn CommandReporter,
 ) -> anyhow::Result<()> {
-    let this = Release { client, scope, selection, installation, report };
-    let mut entries = scope.cronjobs(client, selection, Purpose::Migration, report).await?;
-    if entries.is_empty() && !matches!(selection, Selection::Names(_)) {
-        report.warning("no CronJobs found".to_owned());
-    }
-    let selected: BTreeSet<Uid> = entries.iter().map(|entry| entry.uid.clone()).collect();
-    entries.iter().for_each(|entry| this.warn_of_policies(entry));
-    if !entries.is_empty()
-        && !matches!(selection, Selection::Names(_))
-        && !entries.iter().any(|entry| entry.marks().has_placeholder_deadline())
-    {
-        report.info("none of these CronJobs is adopted".to_owned());
-    }
-    if matches!(unfinished, UnfinishedJobs::HandBack) {
-        entries = this.hand_back(entries).await?;
-    }
-    let any_marked = entries.iter().any(|entry| entry.marks().adoption() == Adoption::Marked);
-    let deadline = match unfinished {
-        UnfinishedJobs::Wait(wait) if client.dry_run == DryRun::None => {
-            Some(installation.clock.mono() + wait.min(MAX_WAIT))
+    let hold = match &options.unfinished {
+        UnfinishedJobs::HandBack { identity } => {
+            LeaseHold::acquire(client, scope, installation, identity, report).await?
         }
         _ => None,
     };
-    let (mut released, total) = (Vec::new(), entries.len());
-    let mut waiters = Waiters::new(&this, selection, entries, deadline).await;
-    while let Some(batch) = waiters.next_batch().await {
-        released.extend(this.unmark_all(batch, total - waiters.len(), total).await?);
+    let this = Release { client, scope, selection, installation, options, hold: hold.as_ref(), report };
+    match &hold {
+        Some(hold) => hold.during(this.run()).await,
+        None => this.run().await,
     }
-    if any_marked && client.dry_run == DryRun::None {
-        tokio::time::sleep(PAUSE).await;
-    }
-
-    let mut jobs = this.jobs().await?;
-    jobs.retain(|owner, _| matches!(selection, Selection::All) || selected.contains(owner));
-    stream::iter(released).for_each_concurrent(CONCURRENCY, |entry| this.clean_up(entry, &jobs)).await;
-    let others = jobs.iter().filter(|(owner, _)| !selected.contains(owner)).flat_map(|(_, jobs)| jobs);
-    for job in others.filter(|entry| entry.job.finalizer.is_some()) {
-        if let Err(error) = this.clean_up_orphan(job).await {
-            report.error(format!("{job}: {error:#}"));
-        }
-    }
-    if matches!(unfinished, UnfinishedJobs::HandBack) {
-        // The unfinished Jobs of the selected CronJobs have already been handed back, or reported as errors.
-        for (_, own) in jobs.iter_mut().filter(|(owner, _)| selected.contains(owner)) {
-            own.retain(|entry| entry.job.finish.is_some());
-        }
-    }
-    let ours = || jobs.values().flatten().filter(|job| job.is_managed_by(&installation.job_controller));
-    let mut unfinished = Vec::from_iter(ours().filter(|job| job.depends_on(&installation.job_controller)));
-    this.await_jobs(&mut unfinished, deadline).await?;
-    let unfinished = BTreeSet::from_iter(unfinished.iter().map(|entry| &entry.job.uid));
-    let held = scope.held_pods(client, ours().filter(|entry| !unfinished.contains(&entry.job.uid)), report).await;
-    stream::iter(&held).for_each_concurrent(CONCURRENCY, |pod| pod.remove_finalizer(client, report)).await;
-    Ok(())
 }
 
 /// The arguments that all steps of one `release` command share.
@@ -117,10 +80,94 @@ pub(super) struct Release<'a> {
     pub(super) scope: &'a CommandScope,
     selection: &'a Selection,
     pub(super) installation: &'a Installation,
+    options: &'a ReleaseOptions,
+    hold: Option<&'a LeaseHold<'a>>,
     pub(super) report: &'a dyn CommandReporter,
 }
 
 impl Release<'_> {
+    async fn run(&self) -> anyhow::Result<()> {
+        let Self { client, scope, selection, installation, report, .. } = *self;
+        let entries = scope.cronjobs(client, selection, Purpose::Migration, report).await?;
+        if entries.is_empty() && !matches!(selection, Selection::Names(_)) {
+            report.warning("no CronJobs found".to_owned());
+        }
+        if !entries.is_empty()
+            && !matches!(selection, Selection::Names(_))
+            && !entries.iter().any(|entry| entry.marks().has_placeholder_deadline())
+        {
+            report.info("none of these CronJobs is adopted".to_owned());
+        }
+        let (mut entries, kept): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| self.may_release(entry));
+        let [selected, kept] = [&entries, &kept].map(|list| BTreeSet::from_iter(list.iter().map(|it| it.uid.clone())));
+        entries.iter().for_each(|entry| self.warn_of_policies(entry));
+        if self.hands_back() {
+            entries = self.hand_back(entries).await?;
+        }
+        let any_marked = entries.iter().any(|entry| entry.marks().adoption() == Adoption::Marked);
+        let deadline = match self.options.unfinished {
+            UnfinishedJobs::Wait(wait) if client.dry_run == DryRun::None => {
+                Some(installation.clock.mono() + wait.min(MAX_WAIT))
+            }
+            _ => None,
+        };
+        let (mut released, total) = (Vec::new(), entries.len());
+        let mut waiters = Waiters::new(self, selection, entries, deadline).await;
+        while let Some(batch) = waiters.next_batch().await {
+            released.extend(self.unmark_all(batch, total - waiters.len(), total).await?);
+        }
+        if any_marked && client.dry_run == DryRun::None {
+            tokio::time::sleep(PAUSE).await;
+        }
+
+        let mut jobs = self.jobs().await?;
+        jobs.retain(|owner, _| {
+            selected.contains(owner) || matches!(selection, Selection::All) && !kept.contains(owner)
+        });
+        stream::iter(released).for_each_concurrent(CONCURRENCY, |entry| self.clean_up(entry, &jobs)).await;
+        let others = jobs.iter().filter(|(owner, _)| !selected.contains(owner)).flat_map(|(_, jobs)| jobs);
+        for job in others.filter(|entry| entry.job.finalizer.is_some()) {
+            if let Err(error) = self.clean_up_orphan(job).await {
+                report.error(format!("{job}: {error:#}"));
+            }
+        }
+        if self.hands_back() {
+            // The unfinished Jobs of the selected CronJobs have already been handed back, or reported as errors.
+            for (_, own) in jobs.iter_mut().filter(|(owner, _)| selected.contains(owner)) {
+                own.retain(|entry| entry.job.finish.is_some());
+            }
+        }
+        let ours = || jobs.values().flatten().filter(|job| job.is_managed_by(&installation.job_controller));
+        let mut unfinished = Vec::from_iter(ours().filter(|job| job.depends_on(&installation.job_controller)));
+        self.await_jobs(&mut unfinished, deadline).await?;
+        let unfinished = BTreeSet::from_iter(unfinished.iter().map(|entry| &entry.job.uid));
+        let held = scope.held_pods(client, ours().filter(|entry| !unfinished.contains(&entry.job.uid)), report).await;
+        stream::iter(&held).for_each_concurrent(CONCURRENCY, |pod| pod.remove_finalizer(client, report)).await;
+        Ok(())
+    }
+
+    fn hands_back(&self) -> bool {
+        matches!(self.options.unfinished, UnfinishedJobs::HandBack { .. })
+    }
+
+    /// Whether to go on with a selected CronJob. If not, it reports why.
+    fn may_release(&self, entry: &CronJobRecord) -> bool {
+        if let Err(error) = hand_back::check_unfinished(entry, self.hands_back()) {
+            self.report.error(format!("{entry} is not released: {error:#}"));
+            return false;
+        }
+        let marks = entry.marks();
+        // A hand-back that has begun is finished, because a Job may be missing.
+        let keeps_policies = self.options.without_policies && !marks.is_being_handed_back;
+        if keeps_policies && marks.has_placeholder_deadline() && !marks.policies.is_empty() {
+            let policies = marks.policies.join(", ");
+            self.report
+                .warning(format!("{entry} stays adopted, and runs only with this controller: it has {policies}"));
+            return false;
+        }
+        true
+    }
+
     async fn jobs(&self) -> anyhow::Result<JobsByOwner> {
         let mut jobs = JobsByOwner::new();
         for entry in self.scope.jobs(self.client, self.report).await? {
@@ -131,28 +178,16 @@ impl Release<'_> {
     }
 
     /// Transfers the unfinished Jobs of `entries` to the built-in Job controller. Returns the CronJobs for which that
-    /// succeeded, and which can therefore be released. Fails if the controller has a leader.
+    /// succeeded, and which can therefore be released.
     async fn hand_back(&self, entries: Vec<CronJobRecord>) -> anyhow::Result<Vec<CronJobRecord>> {
-        let Self { client, scope, installation, report, .. } = *self;
-        let leader = match installation.leader(client).await.context("cannot check that the controller is down")? {
-            Leader::NoLease => {
-                find_leader(client, scope, None, installation.clock.wall()).await.unwrap_or(Leader::NoLease)
-            }
-            leader => leader,
-        };
-        if let Leader::Elected(holder) = leader {
-            bail!(
-                "--hand-back-jobs needs the controller to be down, but {holder} holds its Lease. Let it finish the Jobs \
-                 with --wait, or scale it to 0. Nothing was changed"
-            );
-        }
+        let Self { client, installation, hold, report, .. } = *self;
         let jobs = &self.jobs().await?;
         let results = stream::iter(entries).map(|mut entry| async move {
             let own = jobs.get(&entry.uid).into_iter().flatten();
             let own: Vec<_> = own.filter(|job| job.depends_on(&installation.job_controller)).collect();
             // The status must cover the runs before their Jobs are deleted.
             let result = match self.record(&mut entry, jobs).await {
-                Ok(_) => HandBack { client, report }.run(&mut entry, &own).await,
+                Ok(_) => HandBack { client, report, hold }.run(&mut entry, &own).await,
                 Err(error) => Err(error),
             };
             result.map_err(|error| report.error(format!("{entry} is not released: {error:#}"))).ok().map(|()| entry)
@@ -197,6 +232,9 @@ impl Release<'_> {
         }
         let unmarked = entry.set_marks(self.client, Marks::released).await?;
         entry.restore_managers(self.client, &[FieldPath::DEADLINE]).await?;
+        if self.hands_back() {
+            hand_back::finish(self.client, entry).await?;
+        }
         ensure!(
             self.client.dry_run == DryRun::Client || !entry.marks().has_placeholder_deadline(),
             "an admission policy or webhook marked it again; remove the label {MANAGED_LABEL} from its namespace first"

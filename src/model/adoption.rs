@@ -3,12 +3,16 @@
 //! An adopted CronJob has `spec.startingDeadlineSeconds: 0`, so the built-in controller finds every run too late and
 //! starts none. A label shows that this is intended, and an annotation holds the real deadline.
 
+use chrono::TimeDelta;
+
 /// The label that an adopted CronJob has, with the value `true`.
 pub(crate) const MANAGED_LABEL: &str = "cronjob-controller.dev/managed";
 /// Takes the place of `spec.startingDeadlineSeconds` in an adopted CronJob.
 pub(crate) const DEADLINE_ANNOTATION: &str = "cronjob-controller.dev/starting-deadline-seconds";
 /// Set on the Jobs that this controller creates while the built-in controller runs too.
 pub(crate) const CREATED_BY_ANNOTATION: &str = "cronjob-controller.dev/created-by";
+/// Set on a CronJob while `release --hand-back-jobs` replaces its Jobs. No run starts until it is removed.
+pub(crate) const HAND_BACK_ANNOTATION: &str = "cronjob-controller.dev/hand-back";
 
 /// Which of the two signs of adoption a CronJob has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,6 +51,30 @@ impl Adoption {
                 "No controller starts the runs, because spec.startingDeadlineSeconds is 0. Add the label \
                  {MANAGED_LABEL}=true or change the deadline"
             )),
+        }
+    }
+}
+
+/// Why the adoption of a CronJob has stopped working although it was not released.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lapse {
+    /// The installation only observes, as after `helm rollback`.
+    OnlyObserved,
+    /// The label is gone, and `spec.startingDeadlineSeconds` is still 0.
+    LostLabel,
+    /// The deadline is back in the spec, so the built-in controller starts the runs and ignores the policies.
+    RestoredDeadline,
+}
+
+impl Lapse {
+    /// How long a lapse lasts before receivers are notified. A sync may change the fields in separate steps.
+    pub(crate) const ANNOUNCED_AFTER: TimeDelta = TimeDelta::minutes(2);
+
+    /// The `kubectl cron` command that ends it.
+    pub(crate) fn repair(self) -> &'static str {
+        match self {
+            Self::OnlyObserved => "release",
+            Self::LostLabel | Self::RestoredDeadline => "adopt",
         }
     }
 }

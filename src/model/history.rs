@@ -116,6 +116,11 @@ pub(crate) struct History {
     /// Whether the CronJob was adopted when this was written. If it is not adopted any more, the built-in controller
     /// runs it.
     pub(crate) marked: bool,
+    /// Set while the CronJob is adopted, unless its real starting deadline is 0. No run that this controller has
+    /// started is scheduled later, so a later `status.lastScheduleTime` shows that the built-in controller took over.
+    pub(crate) adopted: Option<WallTime>,
+    /// Since when the adoption has had a [`Lapse`](super::Lapse).
+    pub(crate) lapsed: Option<WallTime>,
     /// Whether the controller holds the runs because it cannot read the calendar.
     pub(crate) calendar_unreadable: bool,
     /// Whether the controller runs with `--read-logs`. Users may not be permitted to see its flags.
@@ -160,6 +165,8 @@ impl History {
             resume: None,
             ping: None,
             marked: false,
+            adopted: None,
+            lapsed: None,
             calendar_unreadable: false,
             reads_logs: false,
             requests: Vec::new(),
@@ -298,11 +305,24 @@ impl History {
         }
     }
 
+    /// Whether this is an earlier state of `other`, as in a manifest that was exported some runs ago.
+    pub(crate) fn precedes(&self, other: &Self) -> bool {
+        self.last_recorded() < other.last_recorded()
+    }
+
+    /// The latest time at which a recorded run was scheduled or has ended.
+    fn last_recorded(&self) -> Option<WallTime> {
+        let scheduled = self.runs.iter().filter_map(RunRecord::last);
+        scheduled.chain(self.finished().filter_map(FinishedRun::end)).max().max(self.trimmed_through)
+    }
+
     /// Adds what only `local`, the controller's copy in memory, has. Where the outcomes differ, those of `self` win.
     pub(crate) fn merge(&mut self, local: &Self) {
         self.merge_runs(local);
         self.closed_through = self.closed_through.max(local.closed_through);
         self.dropped_success = self.dropped_success.max(local.dropped_success);
+        self.adopted = self.adopted.max(local.adopted);
+        self.lapsed = self.lapsed.or(local.lapsed);
         self.merge_findings(local);
         // An outdated copy of the history must not end a pause.
         if local.paused.is_some() && self.paused.is_none() {

@@ -37,7 +37,9 @@ mod rules;
 mod run;
 mod run_result;
 
-pub(crate) use adoption::{Adoption, CREATED_BY_ANNOTATION, DEADLINE_ANNOTATION, MANAGED_LABEL};
+pub(crate) use adoption::{
+    Adoption, CREATED_BY_ANNOTATION, DEADLINE_ANNOTATION, HAND_BACK_ANNOTATION, Lapse, MANAGED_LABEL,
+};
 pub use batch_job::{
     BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, PodReplacement, PodTemplate, UncountedPods,
 };
@@ -57,8 +59,8 @@ pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailur
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
 pub(crate) use notification::{
-    AlertLabels, Announcement, JobSpan, Kinds, Notification, NotificationKind, NotificationRoute, Recipient,
-    Subscription,
+    AlertLabels, Announcement, JobSpan, Kinds, Notification, NotificationKind, NotificationRoute, REJECTED_REASON,
+    Recipient, Subscription,
 };
 pub(crate) use object::{
     CronJobGauges, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState,

@@ -8,6 +8,9 @@ use std::sync::Arc;
 use super::run::named;
 use super::{Flavor, JobResult, ObjectKey, RunKey, RunRecord, Uid, WallTime};
 
+/// The reason of the Warning event about a receiver that has rejected a notification.
+pub(crate) const REJECTED_REASON: &str = "NotificationRejected";
+
 named! {
     NotificationKind {
         Failed "failed",
@@ -91,6 +94,11 @@ impl Recipient {
     pub(crate) fn of_nothing(name: Arc<str>) -> Self {
         let none = Kinds::default();
         Self { name, runs: none, changes: none, alerts: none, gets_output: false }
+    }
+
+    /// Whether it gets `kind` only when the incident changes, and not for each run.
+    pub(crate) fn is_chat_for(&self, kind: NotificationKind) -> bool {
+        self.changes.contains(kind) && !self.runs.contains(kind)
     }
 }
 
@@ -245,6 +253,9 @@ pub(crate) struct Notification {
     pub(crate) shares_output: bool,
     /// See [`Announcement::is_follow_up`].
     pub(crate) is_follow_up: bool,
+    /// Whether the incident has ended because the CronJob was deleted. Only chat receivers are sent that, in place of
+    /// a recovery.
+    pub(crate) is_deletion: bool,
     pub(crate) duration_s: Option<u32>,
     pub(crate) failures_in_a_row: u32,
     /// The `kubectl cron` command that shows more.

@@ -1,6 +1,6 @@
 //! Whether an installation runs, observes or ignores a CronJob.
 
-use super::Adoption;
+use super::{Adoption, Lapse};
 
 /// What this controller does with one CronJob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -9,6 +9,8 @@ pub(crate) enum Role {
     Runs,
     /// Another controller starts the runs, and this one records them.
     Observes,
+    /// No controller starts the runs, because the adoption has a [`Lapse`]. This one reports that.
+    Unattended,
     Ignores,
 }
 
@@ -59,8 +61,9 @@ impl CronJobSelector {
         self.scope != CronJobScope::All
     }
 
-    /// `observed_label` is the value of [`OBSERVED_LABEL`](super::OBSERVED_LABEL).
-    pub(crate) fn role(self, adoption: Adoption, observed_label: Option<bool>) -> Role {
+    /// `observed_label` is the value of [`OBSERVED_LABEL`](super::OBSERVED_LABEL). A CronJob that has lost one of the
+    /// two signs of adoption (`half_adoption`) is followed whatever `--observe` selects.
+    pub(crate) fn role(self, adoption: Adoption, half_adoption: Option<Lapse>, observed_label: Option<bool>) -> Role {
         let is_selected = match self.observe {
             Observe::All => observed_label != Some(false),
             Observe::Labelled => observed_label == Some(true),
@@ -68,7 +71,9 @@ impl CronJobSelector {
         };
         match (self.scope, adoption) {
             (CronJobScope::All, _) | (CronJobScope::Marked, Adoption::Marked) => Role::Runs,
-            (_, Adoption::Unmarked | Adoption::LabelOnly) if is_selected => Role::Observes,
+            (CronJobScope::None, Adoption::Marked) => Role::Unattended,
+            (_, Adoption::DeadlineOnly) if half_adoption.is_some() => Role::Unattended,
+            (_, Adoption::Unmarked | Adoption::LabelOnly) if is_selected || half_adoption.is_some() => Role::Observes,
             // With a starting deadline of 0, the built-in controller starts no run to observe.
             _ => Role::Ignores,
         }

@@ -32,7 +32,7 @@ pub(super) fn unstored_until(handle: &HistoryHandle<'_, '_>) -> Option<WallTime>
     if !handle.can_be_stored() || !history.can_store_all_unsent() {
         return None;
     }
-    let limit = if handle.role() == Role::Observes { OBSERVED_STORED_WITHIN } else { STORED_WITHIN };
+    let limit = if handle.role() == Role::Runs { STORED_WITHIN } else { OBSERVED_STORED_WITHIN };
     ((handle.time() - since).abs() < limit).then(|| since + limit)
 }
 

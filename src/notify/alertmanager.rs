@@ -11,12 +11,13 @@ use chrono::TimeDelta;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::Request;
 use super::alerts::{ALERT_LIFETIME, Alert, AlertUpdate};
+use super::notice::NOTICE_LIFETIME;
 use super::protocol::{Batch, Protocol, incident_changes};
 use super::queue::MAX_BACKOFF;
 use super::state::Outbox;
 use super::text::{self, MessageContext, timestamp};
+use super::{Notice, Request, Topic};
 use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime};
 
 pub(super) struct Alertmanager;
@@ -38,6 +39,18 @@ impl Protocol for Alertmanager {
             json!([named, encode_update(&AlertUpdate { alert, ended: None, is_change: true }, now, context)]),
             context,
         )
+    }
+
+    fn notice_request(&self, notice: &Notice, context: MessageContext) -> Option<Request> {
+        let Notice { topic, description, .. } = notice;
+        let labels = match topic {
+            Topic::ControllerDown => json!({"alertname": topic.alert_name(), "severity": "critical"}),
+            Topic::Rejection(name) => json!({"alertname": topic.alert_name(), "severity": "warning", "receiver": name}),
+        };
+        let annotations =
+            json!({"summary": topic.summary(), "description": description, "runbook_url": topic.runbook()});
+        let ends = time_after(context.now, NOTICE_LIFETIME);
+        Some(request(json!([alert(labels, annotations, notice.time, ends, context)]), context))
     }
 
     fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {

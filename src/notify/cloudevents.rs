@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::Request;
 use super::protocol::{Batch, CONCURRENCY, Protocol};
 use super::state::Outbox;
 use super::text::{self, MessageContext, api_version, timestamp};
+use super::{Notice, Request, Topic};
 use crate::model::{Notification, WallTime};
 
 pub(super) struct CloudEvents;
@@ -30,6 +30,23 @@ impl Protocol for CloudEvents {
             "time": timestamp(sample.time),
         });
         request(event, data(&sample, context), context)
+    }
+
+    fn notice_request(&self, notice: &Notice, context: MessageContext) -> Option<Request> {
+        let (kind, receiver) = match &notice.topic {
+            Topic::ControllerDown => ("controller.down", None),
+            Topic::Rejection(name) => ("receiver.rejected", Some(name)),
+        };
+        let subject = receiver.map_or("cronjob-controller", String::as_str);
+        let event = json!({
+            "id": format!("{kind}/{subject}/{}", timestamp(notice.time)),
+            "source": "/cronjob-controller",
+            "type": format!("dev.cronjob-controller.{kind}"),
+            "subject": subject,
+            "time": timestamp(notice.time),
+        });
+        let data = json!({"message": notice.description, "receiver": receiver, "runbook": notice.topic.runbook()});
+        (!notice.is_repetition).then(|| request(event, data, context))
     }
 
     fn supports_all_outcomes(&self) -> bool {

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::protocol::{Batch, CONCURRENCY, DEFAULT_LIFETIME, Protocol, incident_changes};
 use super::state::Outbox;
 use super::text::{self, MessageContext};
-use super::{FileError, Request};
+use super::{FileError, Notice, Request};
 use crate::model::{Flavor, Kinds, Notification, NotificationKind, Recipient, WallTime};
 
 /// Healthchecks records a check-in at its time of arrival, so a late success would count for a later run.
@@ -51,6 +51,11 @@ impl Protocol for Healthchecks {
     fn test_request(&self, sample: Notification, context: MessageContext) -> Request {
         let suffix = "/cronjob-controller-test/log?create=1";
         Request::new(&context.receiver.name, suffix, text::PLAIN, body(&sample, context))
+    }
+
+    /// The installation has no check here. Those of its CronJobs go down by themselves when their pings stop.
+    fn notice_request(&self, _notice: &Notice, _context: MessageContext) -> Option<Request> {
+        None
     }
 
     /// Each CronJob's slug is appended to the URL, so it must be that of the project. A UUID identifies a single check.

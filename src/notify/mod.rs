@@ -4,6 +4,8 @@
 //! a worker (`worker.rs`) that sends from it through a [`Transport`]. Whatever depends on the type of a receiver is
 //! behind the `Protocol` trait in `protocol.rs`. [`NotificationConfig`] is the section of the configuration file.
 //!
+//! `notice.rs` sends the messages about the installation itself, such as those of `rejections.rs`.
+//!
 //! A notification is *settled* once each of its receivers has accepted it, or it was dropped for that receiver.
 //!
 //! # Invariants
@@ -23,9 +25,11 @@ mod files;
 mod healthchecks;
 mod limits;
 mod metrics;
+mod notice;
 mod notifier;
 mod protocol;
 mod queue;
+mod rejections;
 mod sample;
 mod slack;
 mod state;
@@ -39,6 +43,7 @@ pub(crate) use alerts::Alert;
 pub use config::{ConfigError, ConfigProblem, HeartbeatConfig, NotificationConfig, ReceiverConfig, ReceiverType};
 pub(crate) use directory::Directory;
 pub use files::FileError;
+pub(crate) use notice::{Notice, NoticeDelivery, Topic};
 pub use notifier::Notifier;
 pub(crate) use sample::Sample;
 pub use transport::{DeliveryError, HEARTBEAT, Request, Response, Transport};

@@ -49,6 +49,8 @@ pub(super) struct Shared {
     pub(super) metrics: NotifierMetrics,
     /// Signals the heartbeat loop that a ping is due.
     pub(super) heartbeat: Notify,
+    /// Signals that a receiver has rejected a notification.
+    pub(super) has_rejection: Notify,
     links: Links,
     transport: Arc<dyn Transport>,
     workers: Vec<Worker>,
@@ -99,8 +101,19 @@ impl Notifier {
         let (outboxes, workers) = receivers.unzip();
         let state = Mutex::new(State::new(outboxes, clock.clone()));
         let (heartbeat, (links, _)) = (Notify::new(), Links::new(&config.links, config.cluster_name.as_deref()));
-        let shared =
-            Shared { config: config.clone(), clock, seed, metrics, heartbeat, links, transport, workers, state };
+        let has_rejection = Notify::new();
+        let shared = Shared {
+            config: config.clone(),
+            clock,
+            seed,
+            metrics,
+            heartbeat,
+            has_rejection,
+            links,
+            transport,
+            workers,
+            state,
+        };
         Self { directory: Arc::new(config.directory()), mask, shared: Some(Arc::new(shared)) }
     }
 
@@ -125,6 +138,10 @@ impl Notifier {
             _ = join(workers, heartbeat) => {}
             () = async { stop.cancelled().await; sleep(FLUSH_TIMEOUT).await } => {}
         }
+    }
+
+    pub(super) fn shared(&self) -> Option<&Shared> {
+        self.shared.as_deref()
     }
 
     pub(crate) fn directory(&self) -> &Directory {

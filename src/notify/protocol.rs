@@ -19,7 +19,7 @@ use super::queue::FIRST_BACKOFF;
 use super::slack::Slack;
 use super::state::Outbox;
 use super::text::MessageContext;
-use super::{FileError, ReceiverType, Request};
+use super::{FileError, Notice, ReceiverType, Request};
 use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime};
 
 /// How long a notification is retried before it is dropped, unless the protocol sets a shorter time.
@@ -48,6 +48,9 @@ pub(super) trait Protocol: Sync {
 
     /// Builds the request that `notify test` sends.
     fn test_request(&self, sample: Notification, context: MessageContext) -> Request;
+
+    /// Builds the request for a notice, or returns `None` if the receiver does not get it.
+    fn notice_request(&self, notice: &Notice, context: MessageContext) -> Option<Request>;
 
     /// Whether the configuration may set `allOutcomes` for such a receiver.
     fn supports_all_outcomes(&self) -> bool {
@@ -122,6 +125,16 @@ pub(super) enum Batch {
     Digest { notifications: Vec<Arc<Notification>>, encode: EncodeDigest },
     /// The current state of several alerts.
     Alerts { updates: Vec<AlertUpdate>, encode: fn(&[AlertUpdate], WallTime, MessageContext) -> Request },
+}
+
+impl Batch {
+    pub(super) fn first(&self) -> Option<&Arc<Notification>> {
+        match self {
+            Self::Single { notification, .. } => Some(notification),
+            Self::Digest { notifications, .. } => notifications.first(),
+            Self::Alerts { updates, .. } => updates.first().map(|update| &update.alert.notification),
+        }
+    }
 }
 
 /// Returns the request, and how many notifications from the start of the slice it covers. The others stay queued.

@@ -56,6 +56,7 @@ impl Sample {
             termination_message: None,
             shares_output: false,
             is_follow_up: false,
+            is_deletion: false,
             duration_s: Some(0),
             failures_in_a_row: 0,
             command: format!("kubectl cron list -n {namespace}"),

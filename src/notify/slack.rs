@@ -12,11 +12,11 @@ use chrono::TimeDelta;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::Request;
 use super::protocol::{Batch, Pacing, Protocol, incident_changes, is_incident_change};
 use super::queue::MAX_BACKOFF;
 use super::state::Outbox;
 use super::text::{self, MessageContext};
+use super::{Notice, Request};
 use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime, excerpt};
 use crate::util::escape;
 
@@ -38,6 +38,9 @@ const MAX_COUNTS_BYTES: usize = 350;
 /// summarizes them.
 const MAX_POSTPONED: usize = 20;
 
+const DELETION: &str =
+    "That ends its incident, although it has not recovered. If it is created again, it starts without a history.";
+
 pub(super) struct Slack;
 
 impl Protocol for Slack {
@@ -55,6 +58,12 @@ impl Protocol for Slack {
 
     fn test_request(&self, sample: Notification, context: MessageContext) -> Request {
         request(&entry(&sample, context, MAX_OUTPUT_BYTES), context)
+    }
+
+    fn notice_request(&self, notice: &Notice, context: MessageContext) -> Option<Request> {
+        let Notice { topic, description, .. } = notice;
+        let text = format!("*{}*\n{description}\n<{}|runbook>", topic.summary(), topic.runbook());
+        (!notice.is_repetition).then(|| request(&text, context))
     }
 
     /// Slack is notified of problems and recoveries only when the incident changes, not for each run.
@@ -124,6 +133,9 @@ fn entry(notification: &Notification, context: MessageContext, output_bytes: usi
     let Notification { flavor, cronjob, kind, cause, message, .. } = notification;
     let outcome = text::outcome(notification);
     let name = code_span(&cronjob.to_string(), 120);
+    if notification.is_deletion {
+        return format!("{} {name} *was deleted*\n{DELETION}", text::noun(*flavor));
+    }
     let cause = cause.as_ref().map(|cause| format!(": {}", code_span(cause, 100))).unwrap_or_default();
     let failures =
         text::failures(notification).map(|count| format!(" Failures in a row: {count}.")).unwrap_or_default();
@@ -152,7 +164,11 @@ fn entry(notification: &Notification, context: MessageContext, output_bytes: usi
 fn overflow_summary(rest: &[Arc<Notification>]) -> String {
     let mut groups = BTreeMap::new();
     for notification in rest {
-        let kind = if notification.is_follow_up { "follow-ups" } else { notification.kind.as_str() };
+        let kind = match notification {
+            it if it.is_follow_up => "follow-ups",
+            it if it.is_deletion => "deleted",
+            it => it.kind.as_str(),
+        };
         let group = (&notification.cronjob.namespace, kind, &notification.cause);
         *groups.entry(group).or_insert(0_usize) += 1;
     }

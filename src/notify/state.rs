@@ -17,6 +17,7 @@ use super::limits::{PingLimit, RecentSkips};
 use super::metrics::ReceiverMetrics;
 use super::protocol::{Batch, Protocol};
 use super::queue::{CAPACITY, Queue};
+use super::rejections::Rejections;
 use crate::clock::Clock;
 use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Recipient};
 use crate::util::bucket::Bucket;
@@ -60,6 +61,7 @@ pub(super) struct Outbox {
     expire_at: Instant,
     /// The keys that `withdraw` has removed from the queue, until `State::next` releases them.
     withdrawn: Vec<Arc<str>>,
+    rejections: Rejections,
     pub(super) queue: Queue,
     pub(super) skips: RecentSkips,
     pub(super) pings: PingLimit,
@@ -76,6 +78,7 @@ impl Outbox {
             drop_logs: Bucket::new(clock, 20, Duration::from_secs(10)),
             expire_at: clock.mono(),
             withdrawn: Vec::new(),
+            rejections: Rejections::default(),
             queue: Queue::default(),
             skips: RecentSkips::new(CAPACITY),
             pings: PingLimit::new(CAPACITY),
@@ -262,6 +265,10 @@ impl State {
         self.outboxes.iter_mut().for_each(|outbox| outbox.alerts.forget(key));
     }
 
+    pub(super) fn rejections(&mut self, index: usize) -> &mut Rejections {
+        &mut self.outboxes[index].rejections
+    }
+
     pub(super) fn end_term(&mut self) {
         self.term += 1;
         self.pending = FxHashMap::default();
@@ -270,6 +277,7 @@ impl State {
             outbox.queue = Queue::default();
             outbox.skips = RecentSkips::new(CAPACITY);
             outbox.alerts = AlertSet::default();
+            outbox.rejections = Rejections::default();
             outbox.update_depth();
         }
     }

@@ -58,6 +58,11 @@ impl Response {
     pub fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
     }
+
+    /// Whether the message has had its effect. Healthchecks responds with 200 even if the URL names no check.
+    pub(crate) fn is_accepted(&self) -> bool {
+        self.is_success() && self.body.trim() != "OK (not found)"
+    }
 }
 
 /// Why a request got no response.

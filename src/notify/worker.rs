@@ -16,7 +16,8 @@ use super::metrics::ReceiverMetrics;
 use super::notifier::Shared;
 use super::protocol::{Batch, Protocol};
 use super::queue::FIRST_BACKOFF;
-use super::state::{DeliveryOutcome, DropReason};
+use super::rejections::Rejection;
+use super::state::{DeliveryOutcome, DropReason, State};
 use super::text::PLAIN;
 use super::{DeliveryError, HEARTBEAT, Request, Response};
 use crate::util::bucket::Bucket;
@@ -100,17 +101,32 @@ impl Worker {
         shared.update(|state| {
             if state.term == term {
                 state.on_outcome(self.index, &batch, outcome);
+                self.track_rejections(shared, state, &batch, outcome);
             }
         });
         outcome
     }
+
+    fn track_rejections(&self, shared: &Shared, state: &mut State, batch: &Batch, outcome: DeliveryOutcome) {
+        match (outcome, batch.first()) {
+            (DeliveryOutcome::Sent, _) => state.rejections(self.index).on_accepted(),
+            (DeliveryOutcome::Dropped(DropReason::Rejected(status)), Some(notification)) => {
+                let receiver = shared.config.receivers[self.index].name.clone();
+                let rejection =
+                    Rejection { receiver, status, time: shared.clock.wall(), notification: notification.clone() };
+                state.rejections(self.index).on_rejected(rejection, shared.clock.mono());
+                shared.has_rejection.notify_one();
+            }
+            _ => {}
+        }
+    }
 }
 
-fn classify(result: &Result<Response, DeliveryError>, protocol: &dyn Protocol) -> DeliveryOutcome {
+pub(super) fn classify(result: &Result<Response, DeliveryError>, protocol: &dyn Protocol) -> DeliveryOutcome {
     let Ok(response) = result else { return DeliveryOutcome::Retry(None) };
     let retry_after = response.retry_after.map(|after| after.min(MAX_RETRY_AFTER));
     match response.status {
-        _ if response.is_success() => DeliveryOutcome::Sent,
+        _ if response.is_accepted() => DeliveryOutcome::Sent,
         429 => DeliveryOutcome::Retry(retry_after.or(Some(FIRST_BACKOFF))),
         408 | 500.. => DeliveryOutcome::Retry(retry_after),
         status if protocol.retries_status(status) => DeliveryOutcome::Retry(retry_after),
@@ -119,9 +135,11 @@ fn classify(result: &Result<Response, DeliveryError>, protocol: &dyn Protocol) -
 }
 
 /// Describes a failed request for the log. The response body is left out, because it may echo the request.
-fn error_text(result: &Result<Response, DeliveryError>) -> Option<String> {
+pub(super) fn error_text(result: &Result<Response, DeliveryError>) -> Option<String> {
     match result {
-        Ok(response) => (!response.is_success()).then(|| format!("HTTP status {}", response.status)),
+        Ok(response) if response.is_accepted() => None,
+        Ok(response) if response.is_success() => Some("the monitor has no check with this URL".to_owned()),
+        Ok(response) => Some(format!("HTTP status {}", response.status)),
         Err(error) => Some(error.to_string()),
     }
 }

@@ -5,8 +5,8 @@ use std::sync::{Arc, LazyLock};
 
 use super::{RunPolicy, RunRequest, fingerprint};
 use crate::model::{
-    Adoption, AlertLabels, CronJob, CronJobSelector, CronJobStatus, Cutoff, JobController, ObjectKey, Role,
-    StoredHistory, Subscription, WallTime,
+    Adoption, AlertLabels, CronJob, CronJobSelector, CronJobStatus, Cutoff, History, JobController, Lapse, ObjectKey,
+    Role, StoredHistory, Subscription, WallTime,
 };
 
 /// A decoded CronJob with its parsed labels and annotations. It dereferences to the [`CronJob`].
@@ -26,6 +26,8 @@ pub(crate) struct CronJobObject {
     pub(crate) metrics: Option<bool>,
     /// The value of [`OBSERVED_LABEL`](crate::model::OBSERVED_LABEL).
     pub(crate) observed: Option<bool>,
+    /// Whether it has an owner reference with `controller: true`.
+    pub(crate) has_owner: bool,
     /// Whether the Jobs of manual runs and backfills get the shorter names. See
     /// [`needs_short_names`](super::needs_short_names).
     pub(crate) short_names: bool,
@@ -46,6 +48,7 @@ impl CronJobObject {
             job_ttl_s: None,
             metrics: None,
             observed: None,
+            has_owner: false,
             short_names: false,
             alert_labels: AlertLabels::new(),
         }
@@ -56,7 +59,35 @@ impl CronJobObject {
     }
 
     pub(crate) fn role(&self, selector: CronJobSelector) -> Role {
-        selector.role(self.adoption, self.observed)
+        self.role_with(selector, self.history.get())
+    }
+
+    /// Like [`Self::role`], with a `history` that may be newer than the stored one.
+    pub(crate) fn role_with(&self, selector: CronJobSelector, history: &History) -> Role {
+        selector.role(self.adoption, self.half_adoption(history), self.observed)
+    }
+
+    /// The lapse of a CronJob that `history` shows as adopted, and that has lost one of the two signs of adoption.
+    pub(crate) fn half_adoption(&self, history: &History) -> Option<Lapse> {
+        let adopted = history.adopted.max(history.lapsed)?;
+        match self.adoption {
+            // After a later run it was released, and the deadline of 0 is a user's own.
+            Adoption::DeadlineOnly if self.status.last_schedule_time <= Some(adopted) => Some(Lapse::LostLabel),
+            Adoption::LabelOnly if self.policy().is_set => Some(Lapse::RestoredDeadline),
+            _ => None,
+        }
+    }
+
+    /// Whether `spec.startingDeadlineSeconds` is 0, with which the built-in controller starts no run.
+    pub(crate) fn has_zero_deadline(&self) -> bool {
+        matches!(self.adoption, Adoption::Marked | Adoption::DeadlineOnly)
+    }
+
+    /// Whether observing it must not add a run history. An operator may treat the annotation as drift, and delete the
+    /// CronJob's Jobs when it repairs that.
+    pub(crate) fn is_left_to_owner(&self) -> bool {
+        let has_no_history = matches!(self.history, StoredHistory::Missing | StoredHistory::Copied);
+        self.has_owner && self.observed != Some(true) && has_no_history
     }
 
     /// The parsed annotations, or the default policy if there are none.

@@ -49,6 +49,9 @@ impl Explanation {
 impl Analysis<'_> {
     /// All advice for a CronJob with this `health`, of which `run` is being explained.
     pub(super) fn advice(&self, health: Health, run: Option<&Run>) -> Vec<Advice> {
+        if let Some(lapse) = self.snapshot.lapse() {
+            return vec![suggest("To repair that", self.command(lapse.repair()))];
+        }
         if self.snapshot.no_leader_since().is_some() {
             // Any other advice would be based on a stale status, or would need the controller.
             return self.for_outage();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::{Controller, CronJobRecord, Evidence, Neighbours, Run, RunOutcome, recorded};
 use crate::client::Leader;
-use crate::model::{Adoption, History, JobObject, StoredHistory, WallTime};
+use crate::model::{Adoption, History, JobObject, Lapse, StoredHistory, WallTime};
 use crate::plan::{Budget, Calendar, CronJobObject, InvalidSchedule, PendingRuns, Plan, fingerprint};
 use crate::schedule::Zone;
 
@@ -85,7 +85,22 @@ impl CronJobSnapshot {
 
     /// Whether `spec.startingDeadlineSeconds: 0` keeps the built-in controller from starting any run.
     pub(super) fn has_zero_deadline(&self) -> bool {
-        self.cronjob.adoption == Adoption::DeadlineOnly && self.cronjob.controller != Controller::Ours
+        self.cronjob.has_zero_deadline() && self.cronjob.controller != Controller::Ours
+    }
+
+    /// Why its adoption has stopped working, if it has.
+    pub(super) fn lapse(&self) -> Option<Lapse> {
+        let cronjob = &self.cronjob;
+        if cronjob.controller == Controller::Ours {
+            // A command takes every adopted CronJob for ours, and learns from the Lease that the leader only observes.
+            let only_observes =
+                matches!(self.leader, Some(Leader::Observer { .. })) && self.no_leader_since().is_some();
+            return (only_observes && cronjob.adoption == Adoption::Marked).then_some(Lapse::OnlyObserved);
+        }
+        if cronjob.adoption == Adoption::Marked {
+            return Some(Lapse::OnlyObserved);
+        }
+        cronjob.half_adoption(cronjob.history.get())
     }
 
     pub(crate) fn job(&self, name: &str) -> Option<&Arc<JobObject>> {

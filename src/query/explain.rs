@@ -110,7 +110,13 @@ impl CronJobSnapshot {
         if self.is_observed() {
             return None;
         }
-        if self.cronjob.controller == Controller::Other {
+        if self.cronjob.controller != Controller::Ours && self.cronjob.is_left_to_owner() {
+            return Some(
+                "Observing stores no run history in this CronJob, because its owner may treat the annotation as drift \
+                 and delete Jobs. If it does not, add the label cronjob-controller.dev/observed=true",
+            );
+        }
+        if self.cronjob.controller == Controller::Other && self.lapse().is_none() {
             return Some("Another controller runs this CronJob and keeps no run history");
         }
         match &self.cronjob.history {

@@ -69,7 +69,10 @@ impl Analysis<'_> {
         let may_send_output = kind.is_problem() && cronjob.policy().keep_output != KeepOutput::No;
         let output = if may_send_output { run.output().or(blocker.and_then(Run::output)) } else { None };
         let ended = if is_lasting(kind) { None } else { run.ended() };
-        let command = self.next_command(kind, key.at);
+        let command = match reason.and_then(|reason| reason.lapse) {
+            Some(lapse) => self.command(lapse.repair()),
+            None => self.next_command(kind, key.at),
+        };
         Notification {
             id: announcement.id(&cronjob.uid).into(),
             key: announcement.key(&cronjob.uid).into(),
@@ -95,6 +98,7 @@ impl Analysis<'_> {
             termination_message: output.map(str::to_owned),
             shares_output: false,
             is_follow_up,
+            is_deletion: false,
             duration_s: if run.outcome == RunOutcome::Running { None } else { run.duration_seconds },
             failures_in_a_row,
             command: format!("kubectl cron {command}"),

@@ -97,7 +97,8 @@ impl CronJobSnapshot {
         let facts = Facts { outage_end: watch.outage_end, ..analysis.facts(unrecorded.as_ref()) };
         let mut review = Review::of(assess(&facts));
         analysis.review_jobs(watch, &mut review);
-        if self.cronjob.controller == Controller::Other {
+        // The runs that no controller starts are left to the one that takes over, which knows the policies.
+        if self.cronjob.controller == Controller::Other && !self.has_zero_deadline() {
             review.wrong_zone = analysis.new_wrong_zone(watch);
             if let Ok(pending_runs) = &analysis.pending_runs
                 && !analysis.has_other_times()

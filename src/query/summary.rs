@@ -87,6 +87,7 @@ impl Analysis<'_> {
             is_observed: snapshot.is_observed(),
             has_other_times: self.has_other_times(),
             has_zero_deadline: snapshot.has_zero_deadline(),
+            lapse: snapshot.lapse(),
             suspended_by: snapshot.cronjob.suspended_by.as_deref(),
             suspended_at: snapshot.cronjob.suspended_at,
             no_leader_since: snapshot.no_leader_since(),

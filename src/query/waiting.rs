@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 
 use super::analysis::Analysis;
 use super::{AsOf, CronJobSnapshot, Health, Neighbours, PoolState, Run, RunOutcome, text};
-use crate::health::{HealthReason, assess};
+use crate::health::{GRACE, HealthReason, assess};
 use crate::model::{Reason, SkipCause, WallTime, earlier_of};
 use crate::plan::{Budget, UpstreamState};
 
@@ -20,6 +20,9 @@ const LONGEST_CHAIN: usize = 100;
 const NAMED: usize = 3;
 /// How long a run may wait for a later run of its upstream, if the one that it needs does not exist.
 const LONGEST_WAIT: TimeDelta = TimeDelta::hours(1);
+/// How long a run may wait for an upstream that has no visible problem. Most problems show much sooner, by the
+/// upstream's own limits.
+const LONGEST_ROUTINE_WAIT: TimeDelta = TimeDelta::hours(24);
 
 /// The state of the CronJob at the end of a chain of waits.
 struct Root {
@@ -27,11 +30,27 @@ struct Root {
     text: String,
     /// One word for what a user has to repair, if anything.
     problem: Option<String>,
+    /// When the run that the chain waits for has succeeded.
+    succeeded: Option<WallTime>,
 }
 
 impl Root {
     fn harmless(text: impl Into<String>) -> Self {
-        Self { text: text.into(), problem: None }
+        Self { text: text.into(), problem: None, succeeded: None }
+    }
+
+    fn problem(text: String, word: impl Into<String>) -> Self {
+        Self { text, problem: Some(word.into()), succeeded: None }
+    }
+
+    /// When the wait of a run that was due at `due` has lasted too long, and the problem that it then is.
+    fn limit(&self, due: WallTime) -> (WallTime, Self) {
+        if let Some(succeeded) = self.succeeded {
+            let text = "has succeeded according to its status, but neither its history nor a Job shows for which run";
+            return (succeeded.max(due) + GRACE, Self::problem(text.to_owned(), "UpstreamResultLost"));
+        }
+        let text = format!("{}, after a wait of more than a day", self.text);
+        (due + LONGEST_ROUTINE_WAIT, Self::problem(text, "UpstreamOverdue"))
     }
 
     /// The problem of `run`, as in "failed: Container main was OOM-killed".
@@ -40,7 +59,7 @@ impl Root {
             Some(label) => label.to_owned(),
             None => run.outcome.to_string(),
         };
-        Self { text: with_message(verb, run), problem: Some(word) }
+        Self::problem(with_message(verb, run), word)
     }
 }
 
@@ -98,7 +117,7 @@ impl CronJobSnapshot {
             && let Some(cause) = &first.stuck
         {
             text += &format!(". Job {} is stuck: {cause}", first.job);
-            return Some(Root { text, problem: Some(cause.kind.as_str().to_owned()) });
+            return Some(Root::problem(text, cause.kind.as_str()));
         }
         Some(Root::harmless(text))
     }
@@ -140,7 +159,7 @@ impl Analysis<'_> {
         let Some(neighbours) = self.snapshot.neighbours.as_deref() else { return run };
         let name = &self.cronjob.key.name;
         if waits_for_slot(&run) {
-            if let Some(Root { text, problem }) = self.snapshot.pool_wait(neighbours) {
+            if let Some(Root { text, problem, .. }) = self.snapshot.pool_wait(neighbours) {
                 run.message = Some(format!("{name} {text}"));
                 run.root_cause = problem;
             }
@@ -149,7 +168,15 @@ impl Analysis<'_> {
         let Some(first) = run.waits_for.first().cloned() else { return run };
         let is_current = run.outcome == RunOutcome::Waiting;
         let mut chain = vec![first];
-        let Some(root) = self.follow_chain(neighbours, &mut chain, run.last_time(), is_current) else { return run };
+        let Some(mut root) = self.follow_chain(neighbours, &mut chain, run.last_time(), is_current) else { return run };
+        if is_current && root.problem.is_none() {
+            let (limit, overdue) = root.limit(run.last_time());
+            if limit <= self.now {
+                root = overdue;
+            } else {
+                run.routine_until = Some(limit);
+            }
+        }
         let verb = match run.skip_reason() {
             Some(Reason::UpstreamSkipped) => "runs after",
             _ if is_current => "waits for",
@@ -251,7 +278,7 @@ impl Analysis<'_> {
             None => "again".to_owned(),
         };
         let text = format!("has no run for {} and is not due {when}", text::time(needed, upstream.zone));
-        Some(Root { text, problem: Some("UpstreamNotDue".to_owned()) })
+        Some(Root::problem(text, "UpstreamNotDue"))
     }
 
     /// Describes this CronJob as the end of a chain. `needed` is its run that the chain waits for, if that exists.
@@ -266,14 +293,23 @@ impl Analysis<'_> {
         }
         if is_current && let Some(HealthReason { health, message, cause, .. }) = self.why_stalled(unrecorded) {
             let text = format!("is {}: {message}", health.as_str().to_lowercase());
-            return Root { text, problem: Some(cause.unwrap_or_else(|| health.to_string())) };
+            return Root::problem(text, cause.unwrap_or_else(|| health.to_string()));
         }
         if let Some(run) = needed {
             match run.outcome {
                 RunOutcome::Skipped => return Root::problem_of("was skipped", run),
                 RunOutcome::Unknown => return Root::problem_of("has no known result", run),
                 RunOutcome::Running => return Root::harmless("is still running"),
-                RunOutcome::Succeeded if is_current => return Root::harmless("has just succeeded"),
+                RunOutcome::Succeeded if is_current => {
+                    let succeeded = run.ended().or(self.cronjob.status.last_successful_time);
+                    let is_recorded =
+                        self.history().succeeded_with(self.snapshot.jobs.iter().flatten().map(|job| &**job))
+                            >= Some(run.scheduled_time);
+                    return Root {
+                        succeeded: succeeded.filter(|_| !is_recorded),
+                        ..Root::harmless("has just succeeded")
+                    };
+                }
                 RunOutcome::Succeeded => return Root::harmless("succeeded too late"),
                 RunOutcome::Waiting if run.reason.is_some() => return Root::harmless(with_message("waits", run)),
                 _ => {}

@@ -89,14 +89,24 @@ impl Journal {
         (self.intact_since, self.overwrites) = (None, 0);
     }
 
-    /// Merges the stored annotation into the working copy. Returns whether it differs from the one seen before.
+    /// Merges the stored annotation into the working copy. Returns whether it has anything new.
+    ///
+    /// `kubectl replace` erases the annotation, or sets it back to what the manifest has. The working copy then needs a
+    /// write, because other CronJobs, the commands and the next leader know only what is stored.
     pub(super) fn load(&mut self, stored: &StoredHistory) -> bool {
-        let StoredHistory::Valid(stored) = stored else { return false };
-        let is_new = self.stored.replace(stored.clone()).as_ref() != Some(stored);
+        let StoredHistory::Valid(stored) = stored else {
+            self.dirty |= self.is_stored();
+            return false;
+        };
+        let known = self.stored.replace(stored.clone());
+        let is_set_back = known.as_ref().is_some_and(|known| known != stored && stored.precedes(known));
+        let is_new = known.as_ref() != Some(stored) && !is_set_back;
+        self.dirty |= is_set_back;
         if is_new {
             let local = self.working.replace(stored.clone());
             if let Some(local) = local.filter(|local| local != stored) {
                 self.edit_lazily().merge(&local);
+                self.dirty |= known.is_some() && self.history().incident != stored.incident;
             }
         }
         if self.history() == &**stored {

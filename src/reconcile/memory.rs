@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::cleanup::CleanupState;
 use super::edits::ScheduleState;
 use super::ledger::{Observation, RunLedger};
-use super::step::GateState;
+use super::step::{Attendance, GateState};
 use super::writes::{Freshness, PendingWrites};
 use crate::model::{CronJob, Cutoff, Uid, WallTime};
 use crate::plan::CronJobObject;
@@ -23,6 +23,7 @@ pub struct Memory {
     pub(super) cleanup: CleanupState,
     /// Set only for an observed CronJob, which another controller runs.
     pub(super) gate: Option<Box<GateState>>,
+    pub(super) attendance: Attendance,
     /// A hash of the cached `resourceVersion` at the last 409 Conflict. If the cache still has that version, the next
     /// reconcile begins with a GET.
     pub(super) conflicted: Option<NonZeroU32>,

@@ -21,6 +21,7 @@ mod deletion_budget;
 mod dry_run;
 mod entries;
 mod history_handle;
+mod lapse;
 mod limits;
 mod observed;
 mod outcomes;
@@ -45,6 +46,7 @@ use self::backlog::Backlog;
 use self::deletion_budget::DeletionBudget;
 pub use self::deletion_budget::PORTION;
 pub(crate) use self::history_handle::HistoryHandle;
+pub(super) use self::lapse::Attendance;
 pub(super) use self::observed::GateState;
 pub(crate) use self::recheck::Present;
 use self::tasks::Task;
@@ -224,9 +226,11 @@ impl<'a> Reconcile<'a> {
 
     /// Queues the tasks for this controller's role.
     fn prepare(&mut self) {
+        self.check_attendance();
         match self.role() {
             Role::Runs => return self.prepare_runs(),
             Role::Observes => self.observe_only(),
+            Role::Unattended => self.report_unattended(),
             Role::Ignores => self.ignore_cronjob(),
         }
         if let Some(job) = self.left_behind.take() {
@@ -299,7 +303,10 @@ impl<'a> Reconcile<'a> {
     }
 
     fn role(&self) -> Role {
-        self.base.role(self.selector)
+        match self.base.role_with(self.selector, self.history()) {
+            Role::Unattended if self.memory.attendance == Attendance::ByAnother => Role::Ignores,
+            role => role,
+        }
     }
 
     /// Whether the built-in CronJob controller is running too. It then also updates the status and deletes old Jobs.

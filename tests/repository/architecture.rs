@@ -195,9 +195,11 @@ const MODULES: &[Module] = &[
             "jobs::held_pods",
             "controllers::managed_by",
             "notify::Directory",
+            "notify::NotificationConfig",
         ],
         forbidden_crates: &["axum", "clap"],
     },
+    Module { name: "watchdog", may_use: &["model", "clock", "client", "notify"], forbidden_crates: &["axum", "clap"] },
     Module {
         name: "cli",
         may_use: &[
@@ -226,6 +228,7 @@ const MODULES: &[Module] = &[
             "dashboard",
             "migration",
             "notify",
+            "watchdog",
         ],
         forbidden_crates: &[],
     },

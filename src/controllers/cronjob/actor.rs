@@ -1,7 +1,6 @@
 //! The actor of one CronJob: it collects the inputs of a reconcile, sends the reconcile's requests and reports the
 //! result.
 
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -10,7 +9,7 @@ use chrono::TimeDelta;
 use super::checks::breach_of;
 use super::coordination::TableCoordinator;
 use super::failover::FailoverState;
-use super::monitoring::Reported;
+use super::monitoring::{Notified, Reported};
 use super::permissions::Patch;
 use super::shared::Shared;
 use crate::api::history_size;
@@ -106,7 +105,7 @@ impl CronJobs {
         &self,
         reconcile: &mut Reconcile<'_>,
         monitor: &mut Monitor<'_>,
-        notified: &mut Option<NonZeroU32>,
+        notified: &mut Notified,
         engine: &StepContext,
     ) {
         let shared = &self.shared;
@@ -274,11 +273,13 @@ impl Reconciler for CronJobs {
             actor.recount(shared.reporter.metrics(), None, false);
             shared.reporter.set_health(key, None);
             shared.resolve(key);
+            shared.notify_of_deletion(&mut actor.reported.notified, None);
             shared.without_history.remove(key);
             // The heartbeat's probe is the only key with an empty name.
             shared.probed.fetch_or(key.name.is_empty(), Ordering::Relaxed);
             return Next::gone();
         };
+        shared.notify_of_deletion(&mut actor.reported.notified, Some(&cronjob.uid));
         if !shared.jobs.store.has_synced() {
             // The API server no longer serves Jobs, so the active ones are unknown. Dropping a coordinator passes a
             // pool slot that was granted to this CronJob on to the next waiter.

@@ -60,7 +60,11 @@ impl Finalizers {
             Role::Runs if stores_history && result_is_unstored(job, &owner) => LONGEST_HISTORY_WAIT,
             // The built-in controller may have requested the same Job before the status had it. Only the name keeps
             // that request from repeating the run.
-            Role::Observes | Role::Ignores if job.finish.is_some() && job.scheduled_time.is_some() => LONGEST_ADMISSION,
+            Role::Observes | Role::Unattended | Role::Ignores
+                if job.finish.is_some() && job.scheduled_time.is_some() =>
+            {
+                LONGEST_ADMISSION
+            }
             _ => TimeDelta::zero(),
         }
     }

@@ -138,7 +138,7 @@ impl WatchHandler {
         let is_manual = job.scheduled_time.is_none() && !job.is_ours;
         let is_foreign = |owner: &&Arc<CronJobObject>| match self.shared.role(owner) {
             Role::Runs => is_manual,
-            Role::Observes => true,
+            Role::Observes | Role::Unattended => true,
             Role::Ignores => false,
         };
         // A 404 for the whole collection empties the cache, but it may have come from a proxy. Such deletions are

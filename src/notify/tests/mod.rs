@@ -169,6 +169,7 @@ impl Rig {
             is_pending: false,
             shares_output: false,
             is_follow_up: false,
+            is_deletion: false,
             outcome: if problem { "Failed" } else { "Succeeded" }.to_owned(),
             cause: problem.then(|| "OOMKilled".to_owned()),
             message: problem.then(|| "container main ran out of memory".to_owned()),

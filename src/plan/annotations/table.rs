@@ -20,6 +20,7 @@ const DEFAULT_MISSED_RUNS: u32 = 100;
 
 /// The order matters only when an unknown key is equally similar to two rows: the later one is suggested.
 pub(super) const ANNOTATIONS: &[Annotation] = &[
+    row("hand-back", AnnotationKind::Setting, parse_hand_back),
     row("jitter", AnnotationKind::Policy, parse_jitter),
     row("missed-runs", AnnotationKind::Policy, parse_missed_runs),
     row("missed-runs-limit", AnnotationKind::PolicyParameter, parse_missed_runs_limit),
@@ -157,6 +158,12 @@ impl AnnotationKind {
             Self::Request | Self::Reporting => false,
         }
     }
+}
+
+/// Every value holds the runs, because a Job that is missing at the moment may still have running Pods.
+fn parse_hand_back(_: &mut PolicyDraft, _: AnnotationInput<'_>) -> ParseResult {
+    let fix = "repeat that command in its directory, or remove the annotation once the CronJob's Pods have ended";
+    Err(Mistake::new("release --hand-back-jobs has begun to replace its Jobs", fix))
 }
 
 fn parse_jitter(draft: &mut PolicyDraft, input: AnnotationInput<'_>) -> ParseResult {

@@ -12,7 +12,7 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::dry_run::{UpstreamWrite, upstream_write};
 use super::{ActiveList, Reconcile, Settings, Task, cronjob_of, is_child};
-use crate::model::{EventType, Job, WallTime};
+use crate::model::{CronJob, EventType, Job, WallTime};
 use crate::reconcile::request::{CronJobValidity, ReconcileRequest, ReconcileResponse};
 use crate::reconcile::unrecorded::{record_run, scheduled_run};
 
@@ -75,7 +75,7 @@ impl Reconcile<'_> {
     /// checked here.
     pub(super) fn pass_write_gate(&mut self) -> bool {
         let (settings, now) = (Settings { flavor: self.profile.flavor, local_zone: self.local }, self.time);
-        let expected = upstream_write(settings, &self.base.cronjob, self.cache, now, now + HORIZON);
+        let expected = upstream_write(settings, &self.as_upstream_sees_it(), self.cache, now, now + HORIZON);
         let newest_run = self.scheduled_children().map(|(at, _)| at).max();
         let gate = self.memory.gate.get_or_insert_default();
         let upkeep_since = gate.upkeep_since.take().unwrap_or(now).min(now);
@@ -96,6 +96,16 @@ impl Reconcile<'_> {
         }
         self.requeue_by(closed_until);
         closed_until.is_none()
+    }
+
+    /// The CronJob for the gate's prediction. With a deadline of 0 the other controller does only its upkeep, as for a
+    /// suspended CronJob. `base` does not have that 0 if the CronJob has a real deadline too.
+    fn as_upstream_sees_it(&self) -> Arc<CronJob> {
+        let mut cronjob = self.base.cronjob.clone();
+        if self.base.has_zero_deadline() {
+            Arc::make_mut(&mut cronjob).spec.suspend = true;
+        }
+        cronjob
     }
 
     /// The Jobs of the scheduled runs, each with its scheduled time.

@@ -40,7 +40,7 @@ impl Reconcile<'_> {
         let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
         let is_valid =
             || self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_pending_runs().is_some());
-        if self.role() == Role::Observes || is_valid() {
+        if self.role() != Role::Runs || is_valid() {
             self.memory.runs.journal.set_cutoff(cutoff);
         }
         // This actor has seen every edit. An outdated fingerprint would make a reader of the history assume an edit
@@ -88,7 +88,7 @@ impl Reconcile<'_> {
             return None;
         }
         let history = self.history_snapshot()?;
-        if self.role() == Role::Observes && !self.pass_write_gate() {
+        if self.role() != Role::Runs && !self.pass_write_gate() {
             return None;
         }
         Some(ReconcileRequest::PatchHistory { history, base: self.base.cronjob.clone() })
@@ -118,7 +118,7 @@ impl Reconcile<'_> {
     }
 
     fn history_snapshot(&mut self) -> Option<Arc<History>> {
-        if !self.writes_history || self.base.deleting || self.base.history == StoredHistory::Newer {
+        if !self.can_store_history() || self.base.deleting {
             return None;
         }
         let next = self

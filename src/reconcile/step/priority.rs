@@ -112,7 +112,7 @@ impl Reconcile<'_> {
 
     /// No run ever waits for a write of the run history alone.
     fn for_history(&self) -> Priority {
-        if self.role() == Role::Observes {
+        if self.role() != Role::Runs {
             // The gate's prediction holds only for a short time.
             let (send_by, expiry) = (self.not_at_once(self.time), Expiry::At(self.time + observed::HORIZON));
             return Priority { send_by: Some(send_by), expiry: Some(expiry), ..self.for_upkeep(false) };

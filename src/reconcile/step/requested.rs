@@ -10,7 +10,7 @@ use std::sync::Arc;
 use chrono::SubsecRound;
 
 use super::{Reconcile, Task, cronjob_of, job_of};
-use crate::model::{FinishedRun, Job, Policy, RunRequestProgress, StoredHistory, WallTime};
+use crate::model::{FinishedRun, Job, Policy, Role, RunRequestProgress, StoredHistory, WallTime};
 use crate::plan::{Budget, PREFIX, Rejection, RunId, RunRequest};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
@@ -128,6 +128,9 @@ impl Reconcile<'_> {
     }
 
     pub(crate) fn can_store_history(&self) -> bool {
+        if self.base.is_left_to_owner() && self.role() != Role::Runs {
+            return false;
+        }
         self.writes_history && self.base.history != StoredHistory::Newer && !self.memory.runs.journal.is_rejected()
     }
 

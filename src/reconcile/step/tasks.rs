@@ -89,7 +89,10 @@ impl Reconcile<'_> {
             }
             Task::ConfirmRequest(_) => return Some(ReconcileRequest::GetCronJob { key: self.base.key.clone() }),
             Task::RecordLost(job) => return self.record_lost(job),
-            Task::Assess => self.store_cutoff(),
+            Task::Assess => {
+                self.store_cutoff();
+                self.store_adoption();
+            }
             Task::ScheduledRun => self.decide_scheduled_run(),
             Task::DeleteOld(_) if !self.deletion_budget.take_one() => self.has_put_off = true,
             Task::DeleteOld(job) | Task::DeleteReplaced(job) | Task::DeleteOverdue(job) | Task::DeleteUnowned(job) => {

@@ -8,6 +8,19 @@ use crate::support::process::api_server;
 /// Runs `doctor` with `flags`. The leader's Pod has these annotations and arguments.
 #[track_caller]
 fn doctor(annotations: &Value, args: &[&str], flags: &str, code: i32, expected: &[&str]) -> String {
+    doctor_with(&[], annotations, args, flags, code, expected)
+}
+
+/// The same in a cluster that has `more` objects.
+#[track_caller]
+fn doctor_with(
+    more: &[Value],
+    annotations: &Value,
+    args: &[&str],
+    flags: &str,
+    code: i32,
+    expected: &[&str],
+) -> String {
     let namespace = "cronjob-controller-system";
     let lease = json!({
         "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
@@ -20,6 +33,7 @@ fn doctor(annotations: &Value, args: &[&str], flags: &str, code: i32, expected: 
         "spec": {"containers": [{"name": "controller", "image": "controller", "args": args}]},
     });
     let items = [lease, pod, cronjob(Some("shop"), "team"), cronjob(Some("billing"), "team; audit")];
+    let items = [&items, more].concat();
     let directory = Directory::new(RECEIVERS);
     directory.write("objects.json", json!({"apiVersion": "v1", "kind": "List", "items": items}));
     directory.write("audit.url", "http://127.0.0.1/");
@@ -55,4 +69,28 @@ fn a_receiver_that_no_cronjob_reaches_is_named() {
     assert_eq!(output.matches("reaches the receiver").count(), 1, "{output}");
     let output = doctor(&with("{name: idle, type: slack, urlFile: a, namespaces: [other]}"), &["run"], "", 1, &[]);
     assert!(!output.contains(warning), "no CronJob of its namespaces was checked: {output}");
+}
+
+#[test]
+fn a_missing_heartbeat_a_rejecting_receiver_and_an_upstream_without_a_history_are_named() {
+    let mut adopted = cronjob(Some("etl"), "audit");
+    adopted["metadata"]["labels"] = json!({"cronjob-controller.dev/managed": "true"});
+    adopted["metadata"]["annotations"]["cronjob-controller.dev/after"] = "owned".into();
+    adopted["spec"]["startingDeadlineSeconds"] = 0.into();
+    let mut owned = cronjob(Some("etl"), "audit");
+    owned["metadata"]["name"] = "owned".into();
+    owned["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "example.com/v1", "kind": "Backup", "name": "b", "uid": "u", "controller": true}]);
+    let event = json!({
+        "apiVersion": "v1", "kind": "Event", "metadata": {"name": "task.1", "namespace": "shop"},
+        "involvedObject": {"kind": "CronJob", "namespace": "shop", "name": "task"},
+        "type": "Warning", "reason": "NotificationRejected", "message": "The receiver team rejected a notification",
+    });
+    let config = |more: &str| json!({"cronjob-controller.dev/config": format!("{HEAD}{RECEIVERS}{more}")});
+    let warnings = ["there is no heartbeat", "team rejected a notification", "etl/owned, which has an owner"];
+    doctor_with(&[adopted.clone(), owned.clone(), event], &config(""), &["run"], "", 1, &warnings);
+
+    owned["metadata"]["labels"] = json!({"cronjob-controller.dev/observed": "true"});
+    let output = doctor_with(&[adopted, owned], &config("  heartbeat: {urlFile: a}\n"), &["run"], "", 1, &[]);
+    assert!(warnings.iter().all(|warning| !output.contains(warning)), "{output}");
 }

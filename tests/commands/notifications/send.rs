@@ -75,6 +75,14 @@ fn the_heartbeat_can_be_tested() {
 }
 
 #[test]
+fn a_monitor_that_has_no_such_check_fails_the_test_of_the_heartbeat() {
+    let directory = Directory::new("  heartbeat: {urlFile: beat.url}\n");
+    let request = receiver(&directory, "beat.url", 200, "OK (not found)");
+    directory.check("notify test heartbeat --config config.yaml", 1, &["OK (not found)", "did not accept"]);
+    request.join().unwrap();
+}
+
+#[test]
 fn what_prevents_sending_is_named() {
     let directory = Directory::new(RECEIVERS);
     directory.check("notify test taem --config config.yaml", 2, &["no receiver is named \"taem\"", "has team, audit"]);

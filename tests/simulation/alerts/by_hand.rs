@@ -32,6 +32,11 @@ fn step(cron: &Named, created: Ms, step: Step) -> ByHand {
     ByHand { cron: cron.clone(), job: format!("{}-by-hand-{created}", cron.name), step }
 }
 
+/// One Job of ten seconds.
+pub(super) fn single(cron: &Named, at: Ms, outcome: &'static str) -> ByHand {
+    step(cron, at, Step::Create { outcome, duration: 10 * SECOND })
+}
+
 /// Up to four Jobs within a minute, which end in any order.
 pub(super) fn several(dice: &mut Dice, cron: &Named, from: Ms) -> Vec<(Ms, ByHand)> {
     let mut steps = Vec::new();

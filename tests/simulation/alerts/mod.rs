@@ -5,6 +5,7 @@ mod by_hand;
 mod oracle;
 mod receivers;
 mod truth;
+mod upheavals;
 
 use cronjob_controller::cli::Listing;
 use cronjob_controller::clock::Clock;
@@ -36,6 +37,8 @@ struct Alerts;
 enum Action {
     User(Deed),
     ByHand(ByHand),
+    /// `kubectl replace`.
+    Replace(Named),
     StartBuiltIn,
     StopBuiltIn,
     /// Kills the leader and starts it again. Its effects last for the given time.
@@ -282,6 +285,7 @@ impl Subject for Alerts {
                 from = to + dice.between(10 * MINUTE, 5 * HOUR);
             }
         }
+        actions.extend(upheavals::episodes(plan.seed, plan.chaos).iter().flat_map(upheavals::Episode::actions));
         actions.extend(hand_overs(dice, &crons, plan.chaos));
         let failover = plan.timing.map_or(0, |timing| ms(timing.lease_duration) * 2) + 10 * SECOND;
         actions
@@ -294,6 +298,7 @@ impl Subject for Alerts {
         match action {
             Action::User(deed) => deed.act(world).await,
             Action::ByHand(step) => step.act(world).await,
+            Action::Replace(cron) => upheavals::replace(world, &cron).await,
             Action::StartBuiltIn => world.start_built_in(OBSERVED),
             Action::StopBuiltIn => world.stop_built_in(),
             Action::Restart(lasts) => {
@@ -326,6 +331,7 @@ impl Subject for Alerts {
     fn about(action: &Action) -> Option<(&str, &str)> {
         match action {
             Action::User(deed) => CronJobs::about(deed),
+            Action::Replace(cron) => Some((&cron.namespace, &cron.name)),
             Action::ByHand(step) => Some((&step.cron.namespace, &step.cron.name)),
             _ => None,
         }

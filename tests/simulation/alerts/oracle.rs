@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use cronjob_controller::sandbox::store::Change;
 
 use super::truth::{End, Facts, Job, Moment, TICK};
-use super::{Alerts, Cron, Habit, crons, receivers};
+use super::{Alerts, Cron, Habit, crons, receivers, upheavals};
 use crate::engine::{Changed, Entry, HOUR, MINUTE, Ms, Plan, SECOND, Subject, Tally, Times, Violation, What};
 
 /// How long a change may take to reach a receiver that is up, with a few of its requests failing.
@@ -90,6 +90,15 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
         let judge = Judge { cron: &cron, facts: &facts, timeline, faults: &faults, of_receivers: &of_receivers, said };
         let found = judge.messages().chain(judge.chat()).chain(judge.counts()).chain(judge.states(&mut tally));
         violations.extend(found.map(|(invariant, at, what)| Violation { invariant, at, about: about.clone(), what }));
+    }
+    for episode in upheavals::episodes(plan.seed, plan.chaos) {
+        let (from, to) = (episode.from, episode.from + upheavals::LENGTH);
+        if faults.first_within(from.saturating_sub(DELIVERY), to).is_some() {
+            continue;
+        }
+        let about = format!("{}/{}", episode.cron.named.namespace, episode.cron.named.name);
+        let wrong = episode.judge(said.get(&*about).map_or(&[], Vec::as_slice));
+        violations.extend(wrong.map(|what| Violation { invariant: 35, at: to, about, what }));
     }
     violations.sort_by_key(|it| it.at);
     (violations, tally)

@@ -69,7 +69,7 @@ impl Receivers {
             _ => Vec::from_iter(json()["text"].as_str().unwrap().lines().filter_map(|line| {
                 let (cronjob, rest) = line.split_once("CronJob `")?.1.split_once("` *")?;
                 let (predicate, _) = rest.split_once('*')?;
-                Some(format!("chat {cronjob} {}", predicate.trim_start_matches("is ")))
+                Some(format!("chat {cronjob} {}", predicate.trim_start_matches("is ").trim_start_matches("was ")))
             })),
         }
     }

@@ -12,13 +12,13 @@ mod pods;
 mod reads;
 mod sources;
 
-use std::num::NonZeroU32;
 use std::sync::{Arc, OnceLock};
 
 use dashmap::DashMap;
 use tokio::time::Instant;
 
 pub(in crate::controllers) use self::logs::LogRate;
+pub(super) use self::notifications::Notified;
 use self::pods::Pods;
 use self::reads::Read;
 pub(super) use self::reads::Reads;
@@ -92,8 +92,7 @@ impl Monitoring {
 #[derive(Default)]
 pub(super) struct Reported {
     pub(super) monitor: MonitorState,
-    /// A digest of what was last passed to the notifier, or `None` if there was nothing to pass.
-    pub(super) notified: Option<NonZeroU32>,
+    pub(super) notified: Notified,
 }
 
 impl Shared {

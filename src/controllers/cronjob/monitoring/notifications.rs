@@ -1,4 +1,5 @@
-//! Passes the unsent notifications and the firing alerts of a CronJob to the notifier.
+//! Passes the unsent notifications and the firing alerts of a CronJob to the notifier, and reports the deletion of a
+//! CronJob whose incident is open.
 
 use std::hash::BuildHasher;
 use std::num::NonZeroU32;
@@ -9,13 +10,30 @@ use rustc_hash::FxBuildHasher;
 use crate::controllers::cronjob::shared::Shared;
 use crate::health::Assessment;
 use crate::model::{
-    Announcement, Health, IncidentCondition, Notification, NotificationKind, NotificationRoute, ObjectKey, RunKey,
-    WallTime,
+    Announcement, Health, IncidentCondition, Notification, NotificationKind, NotificationRoute, ObjectKey, Role,
+    RunKey, Uid, WallTime,
 };
 use crate::monitor::{Monitor, Sources, announcements};
 use crate::notify::Alert;
 use crate::plan::CronJobObject;
 use crate::reconcile::HistoryHandle;
+
+/// What the actor of a CronJob remembers of its notifications.
+#[derive(Default)]
+pub(in crate::controllers::cronjob) struct Notified {
+    /// A digest of what was last passed to the notifier, or `None` if there was nothing to pass.
+    digest: Option<NonZeroU32>,
+    /// What to send if the CronJob is deleted. It is prepared beforehand, because the incident goes with the CronJob.
+    on_deletion: Option<Box<(NotificationRoute, Notification)>>,
+}
+
+/// The chat receivers that were notified of a condition, and are waiting to be notified of its end.
+fn awaiting_end(route: &NotificationRoute, unended: &[&IncidentCondition]) -> Vec<Arc<str>> {
+    let was_notified =
+        |name: &Arc<str>| unended.iter().flat_map(|it| it.notified.iter().flatten()).any(|it| it == name);
+    let chats = route.0.iter().filter(|recipient| recipient.is_chat_for(NotificationKind::Recovered));
+    chats.map(|recipient| recipient.name.clone()).filter(was_notified).collect()
+}
 
 /// A hash of everything that is passed to the notifier, so that an unchanged state is not passed again.
 fn digest(
@@ -34,18 +52,20 @@ fn digest(
 }
 
 impl Shared {
-    /// Passes the CronJob's notifications and alerts to the notifier if they have changed. `last_digest` identifies
-    /// what was passed before, and is updated. Once a receiver is done with a notification, the CronJob is enqueued to
-    /// store that in its history.
+    /// Passes the CronJob's notifications and alerts to the notifier if they have changed. Once a receiver is
+    /// done with a notification, the CronJob is enqueued to store that in its history.
     pub(in crate::controllers::cronjob) fn notify(
         self: &Arc<Self>,
         monitor: &Monitor<'_>,
         handle: &HistoryHandle<'_, '_>,
-        last_digest: &mut Option<NonZeroU32>,
+        notified: &mut Notified,
     ) {
         let now = handle.now();
         let (base, history, notifier) = (handle.stored(), handle.history(), &self.options.notifier);
-        if !handle.is_followed() && last_digest.take().is_some() {
+        if handle.role() == Role::Ignores {
+            notified.on_deletion = None;
+        }
+        if !handle.is_followed() && notified.digest.take().is_some() {
             return self.resolve(&base.key);
         }
         let Some(assessment) = monitor.announceable() else { return };
@@ -53,10 +73,10 @@ impl Shared {
         let is_quiet = history.unsent.is_empty()
             && assessment.suspended_run.is_none()
             && history.incident().conditions().chain(stored.conditions()).all(|condition| condition.ended.is_some());
-        let route = if is_quiet && last_digest.is_none() { return } else { self.route(base) };
+        let route = if is_quiet && notified.digest.is_none() { return } else { self.route(base) };
         let cronjob = handle.current();
         let digest = digest(&cronjob, handle, assessment, now).filter(|_| !is_quiet && !route.0.is_empty());
-        let previous = std::mem::replace(last_digest, digest);
+        let previous = std::mem::replace(&mut notified.digest, digest);
         if previous == digest {
             return;
         }
@@ -108,6 +128,26 @@ impl Shared {
             &Vec::from_iter(firing),
             &Vec::from_iter(inherited),
         );
+
+        let unended: Vec<_> = history.incident().conditions().filter(|condition| condition.ended.is_none()).collect();
+        let to = awaiting_end(&route, &unended);
+        notified.on_deletion = unended.first().filter(|_| !to.is_empty()).map(|condition| {
+            let end = Announcement::new(NotificationKind::Recovered, condition.run.clone(), 0, now);
+            Box::new((route, Notification { is_deletion: true, ..content(&Announcement { to: Some(to), ..end }) }))
+        });
+    }
+
+    /// Reports that a deletion has ended the incident, unless that belongs to the CronJob with the uid `existing`.
+    pub(in crate::controllers::cronjob) fn notify_of_deletion(&self, notified: &mut Notified, existing: Option<&Uid>) {
+        let Some(prepared) = notified.on_deletion.take_if(|prepared| Some(&prepared.1.uid) != existing) else { return };
+        // A 404 has emptied the cache, and may have come from a proxy.
+        if !self.cronjobs.has_synced() {
+            return;
+        }
+        let (route, notification) = *prepared;
+        let key = format!("{}/deleted", notification.uid).into();
+        let notification = Arc::new(Notification { key, time: self.clock.wall(), ..notification });
+        self.options.notifier.submit(&route, &[notification], Arc::new(|| ()));
     }
 
     /// Resolves the alerts of a CronJob that is deleted, or no longer run or observed. If a 404 has emptied the cache,

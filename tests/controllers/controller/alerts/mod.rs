@@ -11,10 +11,13 @@ mod floods;
 mod harmless;
 mod identity;
 mod intent;
+mod lapses;
 mod late_logs;
 mod logs;
 mod masking;
 mod receivers;
+mod rejections;
+mod rewrites;
 
 use std::cell::Cell;
 use std::sync::{Arc, Mutex};

@@ -158,6 +158,11 @@ async fn release_hands_unfinished_jobs_back_without_repeating_a_pod() {
     );
     assert_eq!(marks(&plane.json("get cronjob/task -n interrupted"))[0], "true");
     plane.ctl("label namespace interrupted webhook-");
+    // Without the saved Job, nothing would show that its Pod still runs.
+    for line in ["release -n interrupted task", "release -n interrupted task --hand-back-jobs"] {
+        assert_has(&plane.command(1, line), "a hand-back of its Jobs has begun");
+    }
+    assert_eq!(marks(&plane.json("get cronjob/task -n interrupted"))[0], "true");
     plane.ctl("delete jobs --all -n drained --wait=false --cascade=foreground");
     assert_has(&plane.command(1, "doctor -n drained --before-uninstall"), "is unfinished");
     let (succeeded, output) = hand_back("-A");
@@ -167,6 +172,7 @@ async fn release_hands_unfinished_jobs_back_without_repeating_a_pod() {
         let (task, job) =
             (plane.json(&format!("get cronjob/task -n {namespace}")), &plane.items(&format!("jobs -n {namespace}"))[0]);
         assert_eq!(marks(&task), json!([null, null, null]));
+        assert_eq!(task["metadata"]["annotations"]["cronjob-controller.dev/hand-back"], Value::Null);
         assert_eq!(
             Value::from_iter(task["status"]["active"].as_array().unwrap().iter().map(|it| it["uid"].clone())),
             json!([job["metadata"]["uid"]])
@@ -177,4 +183,30 @@ async fn release_hands_unfinished_jobs_back_without_repeating_a_pod() {
     let uids = |pods: &[Value]| Value::from_iter(pods.iter().map(|pod| pod["metadata"]["uid"].clone()));
     assert_eq!(uids(&plane.await_items("pods -A", 4).await), uids(&pods[1..]));
     plane.command(0, "doctor -A --before-uninstall");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hand_back_holds_the_lease_and_can_leave_policies_adopted() {
+    let Some(plane) = install("hold the Lease").await else { return };
+    drop(plane.start_leader(&mut plane.controller()).await);
+    backdate_lease(&plane, minutes_from_now(-10));
+    let lease = || plane.json(&format!("get -n {NAMESPACE} lease/cronjob-controller"))["spec"].take();
+    let before = lease();
+    let mut frozen = adopted(task("complete"));
+    frozen["metadata"]["annotations"]["cronjob-controller.dev/exclude"] = "2020-01-01..2099-12-31".into();
+    plane.create_in("frozen", &frozen);
+    plane.create_in("plain", &adopted(task("complete")));
+
+    let watch =
+        ["get", "-n", NAMESPACE, "lease/cronjob-controller", "--watch", "-o=jsonpath={.spec.holderIdentity}{'\\n'}"];
+    let mut watch = KillOnDrop::spawn(plane.kubectl_command().args(watch).stdout(Stdio::piped()));
+    let mut holders = BufReader::new(watch.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(holders.next().unwrap(), before["holderIdentity"]);
+    let output = plane.command(0, "release -A --all --without-policies --hand-back-jobs");
+    assert!(holders.next().unwrap().ends_with("_hand-back_observer"));
+    assert_eq!((&lease()["holderIdentity"], &lease()["renewTime"]), (&json!(""), &before["renewTime"]));
+
+    assert_has(&output, "frozen/task stays adopted");
+    let label = |namespace| marks(&plane.json(&format!("get cronjob/task -n {namespace}")))[0].take();
+    assert_eq!([label("frozen"), label("plain")], [json!("true"), Value::Null]);
 }

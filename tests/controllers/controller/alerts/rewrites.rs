@@ -1,0 +1,178 @@
+//! CronJobs that another client replaces, creates again or controls.
+
+use super::*;
+use crate::controller::apis::HISTORY;
+
+impl Scene {
+    fn object(&self) -> Value {
+        self.world.sandbox.get(self.api.cronjobs(), "default", "c").unwrap()
+    }
+
+    /// As `kubectl replace` with a manifest that has this history.
+    async fn replace(&self, time: &str, history: Option<&Value>) {
+        self.until(time).await;
+        let mut object = self.object();
+        object["metadata"]["annotations"].as_object_mut().unwrap().remove(HISTORY);
+        if let Some(history) = history {
+            object["metadata"]["annotations"][HISTORY] = history.to_string().into();
+        }
+        let path = format!("/apis/{}/namespaces/default/cronjobs/c", self.api.cronjobs().api_version());
+        self.world.request(Method::PUT, &path, &object).await.unwrap();
+        self.world.pass(Duration::from_secs(2)).await;
+    }
+
+    async fn delete_jobs(&self, time: &str) {
+        self.until(time).await;
+        for job in self.world.list(self.api.jobs()).await {
+            self.world.delete(self.api.jobs(), "default", job["metadata"]["name"].as_str().unwrap()).await;
+        }
+    }
+
+    /// Adds the adopted CronJob `report`, which runs at 08:02 after `c`.
+    async fn add_dependent(&self) {
+        let mut report = annotated(self.api.cronjob("2 8 * * *", "5s", json!({})), "after", "c");
+        report["metadata"]["name"] = "report".into();
+        self.world.create(&report).await;
+    }
+}
+
+fn owned(mut cronjob: Value) -> Value {
+    let owner = json!({"apiVersion": "example.com/v1", "kind": "Backup", "name": "b", "uid": "u", "controller": true});
+    cronjob["metadata"]["ownerReferences"] = json!([owner]);
+    cronjob
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replace_loses_neither_the_incident_nor_the_counts() {
+    for (mode, api) in every_setting() {
+        let mut scene = Scene::new(mode, api, failing(api, DAILY)).await;
+        scene.delete_jobs("08:00:40").await;
+        scene.until("08:01:00").await;
+        let history = api.history(&scene.world);
+        scene.replace("08:01:00", None).await;
+        assert_eq!(api.history(&scene.world), history);
+        scene.restart(config(&TYPES)).await;
+        scene.expect("08:10:00", "Failing").await;
+        scene.run_by_hand("repair", "complete").await;
+        scene.expect("08:11:00", "Healthy").await;
+        assert_eq!((scene.chat(), scene.counts().await), (vec!["failed".into(), "recovered".into()], [1, 1, 0]));
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_history_from_an_old_export_does_not_set_the_counts_back() {
+    for mode in MODES {
+        let scene = Scene::new(mode, BATCH, BATCH.cronjob("0-29 8 * * *", "5s", json!({}))).await;
+        scene.until("08:02:30").await;
+        let exported = BATCH.history(&scene.world);
+        scene.replace("08:30:30", Some(&exported)).await;
+        assert_eq!(scene.counts().await, [30, 0, 0]);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dependent_starts_after_its_upstream_was_replaced() {
+    let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
+    scene.add_dependent().await;
+    scene.delete_jobs("08:00:40").await;
+    scene.replace("08:01:00", None).await;
+    scene.until("08:02:02").await;
+    assert_eq!(scene.world.job_names(BATCH.jobs(), "report").await.len(), 1);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_for_a_success_whose_record_is_lost_is_announced() {
+    let mut scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
+    scene.add_dependent().await;
+    scene.delete_jobs("08:00:40").await;
+    scene.world.kill().await;
+    scene.replace("08:01:00", None).await;
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:02:55").await;
+    assert_eq!(scene.bodies("slack").len(), 0);
+    scene.until("08:03:10").await;
+    let chat = json!(scene.bodies("slack")).to_string();
+    assert!(chat.contains("`default/report` *is stuck*: `UpstreamResultLost`"), "{chat}");
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_for_an_upstream_that_never_ends_is_announced_after_a_day() {
+    let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob("0 8 1 * *", "100h", json!({}))).await;
+    let mut report = annotated(BATCH.cronjob("2 8 1 * *", "5s", json!({})), "after", "c");
+    report["metadata"]["name"] = "report".into();
+    scene.world.create(&report).await;
+    scene.world.pass_until("2026-03-02T08:01:00Z").await;
+    assert_eq!(scene.bodies("slack").len(), 0);
+    scene.world.pass_until("2026-03-02T08:03:00Z").await;
+    let chat = json!(scene.bodies("slack")).to_string();
+    assert!(chat.contains("`default/report` *is stuck*: `UpstreamOverdue`"), "{chat}");
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn chat_hears_that_a_deletion_ended_the_incident() {
+    for (mode, api) in every_setting() {
+        for is_created_again in [false, true] {
+            let mut scene = Scene::new(mode, api, failing(api, DAILY)).await;
+            scene.until("08:01:00").await;
+            scene.restart(config(&TYPES)).await;
+            scene.until("08:02:00").await;
+            scene.world.delete(api.cronjobs(), "default", "c").await;
+            if is_created_again {
+                scene.world.create(&failing(api, DAILY)).await;
+            }
+            scene.until("08:03:00").await;
+            assert_eq!(scene.chat(), ["failed", "was deleted"]);
+            assert_eq!(
+                (scene.events(), scene.pings(), scene.alerts()),
+                (vec!["08:00 failed".into()], vec!["down"], vec![])
+            );
+            scene.end().await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_deletion_of_a_cronjob_that_has_recovered_is_not_announced() {
+    let scene = Scene::new(Mode::Adopted, BATCH, failing(BATCH, DAILY)).await;
+    scene.until("08:01:00").await;
+    scene.run_by_hand("repair", "complete").await;
+    scene.until("08:02:00").await;
+    scene.world.delete(BATCH.cronjobs(), "default", "c").await;
+    scene.until("08:03:00").await;
+    assert_eq!(scene.chat(), ["failed", "recovered"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operators_cronjob_gets_alerts_and_metrics_but_no_annotation() {
+    for api in APIS {
+        let scene = Scene::new(Mode::Observed, api, owned(failing(api, MINUTELY))).await;
+        scene.runs_from("08:02:30", "complete", "5s").await;
+        assert_eq!(api.gauge(&scene.world, "cron_consecutive_failures"), 3.0);
+        scene.expect("08:02:50", "Failing").await;
+        scene.expect("08:03:50", "Healthy").await;
+        assert_eq!(scene.chat(), ["failed", "recovered"]);
+        assert_eq!(api.history(&scene.world), Value::Null);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operators_cronjob_keeps_a_history_until_the_owner_removes_it() {
+    let label = |value: Value| json!({"metadata": {"labels": {"cronjob-controller.dev/observed": value}}});
+    let scene = Scene::new(Mode::Observed, BATCH, owned(BATCH.cronjob(MINUTELY, "5s", json!({})))).await;
+    BATCH.patch(&scene.world, label(json!("true"))).await;
+    scene.until("08:00:30").await;
+    BATCH.patch(&scene.world, label(Value::Null)).await;
+    scene.until("08:01:30").await;
+    assert_eq!(BATCH.outcomes(&scene.world), ["08:00 succeeded", "08:01 succeeded"]);
+    scene.replace("08:01:30", None).await;
+    scene.until("08:05:30").await;
+    assert_eq!(BATCH.history(&scene.world), Value::Null);
+    scene.end().await;
+}
