@@ -3,8 +3,9 @@ replicaCount: 2
 
 # "all" runs every CronJob; the built-in controller must be off. "marked" runs only adopted CronJobs beside it and, with
 # rbac.jobs, also their Jobs. values-managed.yaml sets both. "none" runs nothing and only observes, with roles that
-# cannot create, patch or delete a workload; see values-observe.yaml.
-cronJobs: all
+# cannot create, patch or delete a workload; see values-observe.yaml. Empty means "all", but fails an upgrade from
+# another mode, because `helm upgrade` forgets the values that it is not given again.
+cronJobs: ""
 
 # Which CronJobs of the built-in controller get a run history, metrics and notifications: labelled, all or none. The label
 # is cronjob-controller.dev/observed. No effect with cronJobs: all.
@@ -27,6 +28,11 @@ adoptionPolicy:
 
 # A pre-delete hook that fails `helm uninstall` while CronJobs or Jobs depend on the installation.
 uninstallCheck:
+  create: true
+
+# A CronJob of the built-in controllers that tells the default receivers when this controller is down. It needs
+# cronJobs: marked, a default receiver other than Healthchecks, leader election, rbac.create and serviceAccount.create.
+watchdog:
   create: true
 
 image:

@@ -12,6 +12,7 @@ use crate::deployment::objects::{
     CHART, charted, charted_text, files, installed, name, names, object, parse, printed, read, rights, root, run,
     template, text, texts,
 };
+use crate::deployment::watchdog::watched;
 use crate::support::binaries::find;
 
 /// Everything that the chart can make.
@@ -261,6 +262,8 @@ fn what_the_pod_mounts_is_there() {
 fn no_template_leaves_a_trace_of_itself() {
     let all = [&ALL[..], &[r#"notifications.links=[{"name":"runbook","url":"https://wiki.example/"}]"#]].concat();
     let Some(text) = charted_text("no_template_leaves_a_trace_of_itself", "cronjob-controller", &all) else { return };
+    // Only another mode has the watchdog.
+    let text = text + &charted_text("no_template_leaves_a_trace_of_itself", "watched", &watched(&[])).unwrap();
     for trace in ["<no value>", "%!", "null\n"] {
         assert!(!text.contains(trace), "{trace:?} in {text}");
     }

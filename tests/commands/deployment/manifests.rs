@@ -72,7 +72,8 @@ fn every_overlay_and_every_component_builds() {
         .iter()
         .filter_map(|path| path.parent()?.file_name()?.to_str().map(str::to_owned))
         .collect();
-    assert_eq!(listed, COMPONENTS.map(str::to_owned).into());
+    // The watchdog needs the managed overlay, and has tests of its own.
+    assert_eq!(listed, COMPONENTS.into_iter().chain(["watchdog"]).map(str::to_owned).collect());
     let Some(objects) = all_components(test) else { return };
     selectors_meet_the_pods(&objects);
     for kind in ["FlowSchema", "NetworkPolicy", "PodDisruptionBudget", "PrometheusRule", "ServiceMonitor"] {

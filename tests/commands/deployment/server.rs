@@ -12,6 +12,7 @@ use crate::deployment::notifications::NOTIFYING;
 use crate::deployment::objects::{
     CHART, NAMESPACE, Right, charted, installed, kustomized, name, object, rights, root, template,
 };
+use crate::deployment::watchdog::watched;
 use crate::support::binaries::find;
 use crate::support::controlplane::{ControlPlane, Options};
 
@@ -82,6 +83,7 @@ async fn everything_else_on_a_real_server() {
     is_applied_by_the_server_and_twice_is_once(&plane);
     chart_overlays_and_components_are_accepted(test, &plane);
     helm_installs_upgrades_rolls_back_and_removes(test, &plane);
+    an_upgrade_changes_the_mode_only_if_asked_to(test, &plane);
 }
 
 fn is_created_without_a_warning_and_twice_is_once(plane: &ControlPlane) {
@@ -123,6 +125,7 @@ fn chart_overlays_and_components_are_accepted(test: &str, plane: &ControlPlane) 
         ("chart", chart),
         ("chart with everything", everything),
         ("notifications", charted(test, "notifying", &NOTIFYING).unwrap()),
+        ("watchdog", charted(test, "watched", &watched(&[])).unwrap()),
         ("components", all_components(test).unwrap()),
         ("ha", overlay("ha").unwrap()),
         ("demo", overlay("demo").unwrap()),
@@ -171,6 +174,28 @@ fn helm_installs_upgrades_rolls_back_and_removes(test: &str, plane: &ControlPlan
     let kinds = "clusterroles,clusterrolebindings,flowschemas,deployments,services,serviceaccounts,roles,rolebindings";
     let left = plane.kubectl_ok(&["get", kinds, "-n", "blue", "-l", "app.kubernetes.io/instance=blue", "-o", "name"]);
     assert_eq!(left, "");
+}
+
+fn an_upgrade_changes_the_mode_only_if_asked_to(test: &str, plane: &ControlPlane) {
+    let Some(helm) = find(test, "helm") else { return };
+    let run = |verb: &str, flags: &[&str]| {
+        let mut command = Command::new(&helm);
+        command.env_clear().env("HOME", plane.path("")).env("KUBECONFIG", plane.admin_kubeconfig()).current_dir(root());
+        let output = command.args([verb, "green", CHART, "--namespace=green"]).args(flags).output().unwrap();
+        if output.status.success() { Ok(()) } else { Err(spoken(&output).1) }
+    };
+    let has_flag = |flag: &str| plane.kubectl_ok(&["get", "deployments", "-n", "green", "-o", "json"]).contains(flag);
+    run("install", &["--create-namespace", "--set=cronJobs=none"]).unwrap();
+    for (values, mode) in [("cronJobs=none", "none"), ("cronJobs=marked,fullnameOverride=renamed", "marked")] {
+        run("upgrade", &["--set", values]).unwrap();
+        let error = run("upgrade", &["--set-string=image.tag=next"]).unwrap_err();
+        assert!(error.contains(&format!("the release runs with cronJobs={mode}")), "{error}");
+        assert!(error.contains("helm upgrade green CHART -n green --reset-then-reuse-values"), "{error}");
+        run("upgrade", &["--set-string=image.tag=next", "--reset-then-reuse-values"]).unwrap();
+        assert!(has_flag(&format!("--cronjob-controller={mode}")));
+    }
+    run("upgrade", &["--set=cronJobs=all"]).unwrap();
+    assert!(!has_flag("--cronjob-controller="));
 }
 
 fn the_pod_is_admitted_under_the_restricted_profile(plane: &ControlPlane) {

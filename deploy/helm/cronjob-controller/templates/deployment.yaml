@@ -1,3 +1,4 @@
+{{- include "cc.checkMode" . }}
 {{- include "cc.check" . }}
 {{- $config := include "cc.config" . }}
 {{- $notifications := include "cc.notifications" . | fromYaml }}

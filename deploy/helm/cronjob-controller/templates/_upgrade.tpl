@@ -1,0 +1,28 @@
+{{- /* The release's Deployment in the cluster, as YAML. Its name can depend on values that the upgrade lacks. */ -}}
+{{- define "cc.liveDeployment" -}}
+{{- $found := lookup "apps/v1" "Deployment" .Release.Namespace (include "cc.fullname" .) -}}
+{{- if not $found -}}
+{{- range (lookup "apps/v1" "Deployment" .Release.Namespace "").items -}}
+{{- $isOfRelease := eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name -}}
+{{- if and $isOfRelease (eq (first .spec.template.spec.containers).name "controller") -}}
+{{- if has "run" ((first .spec.template.spec.containers).args | default list) -}}{{- $found = . -}}{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml ($found | default dict) -}}
+{{- end -}}
+
+{{- /* Fails an upgrade that would replace the built-in controller only because cronJobs was left out. */ -}}
+{{- define "cc.checkMode" -}}
+{{- if and .Release.IsUpgrade (not .Values.cronJobs) -}}
+{{- range $container := dig "spec" "template" "spec" "containers" list (include "cc.liveDeployment" . | fromYaml) -}}
+{{- range $mode := list "marked" "none" -}}
+{{- if has (printf "--cronjob-controller=%s" $mode) ($container.args | default list) -}}
+{{- $problem := printf "cronJobs is not set, but the release runs with cronJobs=%s. This upgrade would make it replace the built-in controller, and drop the other values that it is not given." $mode -}}
+{{- $command := printf "helm upgrade %s CHART -n %s --reset-then-reuse-values" $.Release.Name $.Release.Namespace -}}
+{{- fail (printf "%s Pass your values file with -f, or keep the release's values: `%s`, with your --set flags. To replace the built-in controller, pass --set cronJobs=all" $problem $command) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

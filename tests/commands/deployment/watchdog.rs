@@ -1,0 +1,99 @@
+//! The watchdog's CronJob, in the chart and as a kustomize component.
+
+use serde_json::{Value, json};
+
+use crate::deployment::manifests::overlaid;
+use crate::deployment::notifications::NOTIFYING;
+use crate::deployment::objects::{charted, map, names, object, template};
+
+const RELEASE: &str = "cronjob-controller";
+const CRONJOB: &str = "CronJob/cronjob-controller-watchdog";
+
+/// The managed preset with receivers, a proxy and a NetworkPolicy, followed by `more`.
+pub(crate) fn watched<'a>(more: &[&'a str]) -> Vec<&'a str> {
+    [&[r#"cronJobs="marked""#, "rbac.jobs=true"], &NOTIFYING[..], more].concat()
+}
+
+fn pod(objects: &[Value]) -> &Value {
+    &object(objects, CRONJOB)["spec"]["jobTemplate"]["spec"]["template"]
+}
+
+fn selects(selector: &Value, pod: &Value) -> bool {
+    map(selector).iter().all(|(key, value)| pod["metadata"]["labels"][key] == *value)
+}
+
+fn assert_apart_from_the_replicas(objects: &[Value]) {
+    let spec = |name: &str| &object(objects, name)["spec"];
+    assert!(!selects(&spec("Service/cronjob-controller-metrics")["selector"], pod(objects)));
+    assert!(!selects(&spec("PodDisruptionBudget/cronjob-controller")["selector"]["matchLabels"], pod(objects)));
+    assert!(selects(&spec("NetworkPolicy/cronjob-controller-watchdog")["podSelector"]["matchLabels"], pod(objects)));
+    let rule = json!({"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "resourceNames": [RELEASE], "verbs": ["get"]});
+    assert_eq!(object(objects, "Role/cronjob-controller-watchdog")["rules"], json!([rule]));
+    let labels = &object(objects, CRONJOB)["metadata"]["labels"];
+    assert_eq!(
+        [&labels["cronjob-controller.dev/managed"], &labels["cronjob-controller.dev/observed"]],
+        ["false", "true"]
+    );
+}
+
+#[test]
+fn the_chart_has_the_watchdog_only_where_it_can_work() {
+    let test = "the_chart_has_the_watchdog_only_where_it_can_work";
+    let no_default = r#"notifications.receivers=[{"name":"a","type":"slack","secretName":"a"}]"#;
+    for (values, expected) in [
+        (&[][..], true),
+        (&["watchdog=null"], true),
+        (&["watchdog.create=false"], false),
+        (&[r#"cronJobs="all""#], false),
+        (&[r#"cronJobs="none""#, "rbac.jobs=false"], false),
+        (&[no_default], false),
+        (&["rbac.create=false"], false),
+    ] {
+        let Some(objects) = charted(test, RELEASE, &watched(values)) else { return };
+        assert_eq!(names(&objects).iter().any(|name| name.contains("watchdog")), expected, "{values:?}");
+    }
+}
+
+#[test]
+fn the_watchdog_has_what_the_replicas_have_and_is_none_of_them() {
+    let test = "the_watchdog_has_what_the_replicas_have_and_is_none_of_them";
+    let values = watched(&[r#"tolerations=[{"operator":"Exists"}]"#, r#"imagePullSecrets=[{"name":"registry"}]"#]);
+    let Some(objects) = charted(test, RELEASE, &values) else { return };
+    assert_apart_from_the_replicas(&objects);
+    for field in [
+        "/metadata/annotations/cronjob-controller.dev~1config",
+        "/spec/containers/0/image",
+        "/spec/containers/0/env",
+        "/spec/containers/0/volumeMounts",
+        "/spec/volumes",
+        "/spec/imagePullSecrets",
+        "/spec/nodeSelector",
+        "/spec/tolerations",
+        "/spec/priorityClassName",
+    ] {
+        assert_eq!(pod(&objects).pointer(field), Some(template(&objects).pointer(field).unwrap()), "{field}");
+    }
+    let egress = |name: &str| &object(&objects, name)["spec"]["egress"];
+    assert_eq!(egress("NetworkPolicy/cronjob-controller-watchdog"), egress("NetworkPolicy/cronjob-controller"));
+}
+
+#[test]
+fn the_component_makes_the_same_cronjob_apart_from_its_files() {
+    let test = "the_component_makes_the_same_cronjob_apart_from_its_files";
+    let image = json!({"images": [{"name": "cronjob-controller", "newName": "registry/own", "newTag": "7"}]});
+    let Some(component) = overlaid(test, "overlays/managed", &["watchdog"], image) else { return };
+    let values = watched(&[r#"image.repository="registry/own""#, r#"image.tag="7""#]);
+    let Some(chart) = charted(test, RELEASE, &values) else { return };
+    assert_apart_from_the_replicas(&component);
+    let comparable = |objects: &[Value]| {
+        let mut spec = object(objects, CRONJOB)["spec"].clone();
+        let pod = &mut spec["jobTemplate"]["spec"]["template"];
+        pod["metadata"].take();
+        pod["spec"]["volumes"].take();
+        for field in ["/args/1", "/env", "/volumeMounts"] {
+            pod["spec"]["containers"][0].pointer_mut(field).unwrap().take();
+        }
+        spec
+    };
+    assert_eq!(comparable(&component), comparable(&chart));
+}
