@@ -201,9 +201,14 @@ impl ControlPlane {
 
     /// Runs kubectl as the administrator.
     pub(crate) fn kubectl(&self, args: &[&str]) -> Output {
+        self.kubectl_command().args(args).output().unwrap()
+    }
+
+    /// kubectl as the administrator, not yet started.
+    pub(crate) fn kubectl_command(&self) -> Command {
         let mut command = Command::new(&self.programs.kubectl);
-        command.env_clear().env("HOME", &self.folder).env("KUBECONFIG", self.admin_kubeconfig());
-        command.args(args).stdin(Stdio::null()).output().unwrap()
+        command.env_clear().env("HOME", &self.folder).env("KUBECONFIG", self.admin_kubeconfig()).stdin(Stdio::null());
+        command
     }
 
     /// Runs kubectl as the administrator and returns what it prints.

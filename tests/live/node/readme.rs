@@ -17,8 +17,8 @@ const REGISTRY: &str = "localhost/readme";
 
 pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
     let receiver = Receiver::start(&node.create_namespace("readme"));
-    let setup =
-        format!("REGISTRY={REGISTRY} WEBHOOK={}; docker() {{ echo docker $*; }}; cargo() {{ :; }}", receiver.url);
+    let variables = format!("REGISTRY={REGISTRY} WEBHOOK={} HEARTBEAT={}", receiver.url, receiver.heartbeat_url());
+    let setup = format!("{variables}; docker() {{ echo docker $*; }}; cargo() {{ :; }}; trap 'rm -f values.yaml' EXIT");
     let image = format!("{REGISTRY}/{NAME}:{}", env!("CARGO_PKG_VERSION"));
     node.import_controller(&image);
     node.run("ctr", &["images", "tag", "localhost/busybox:1", "docker.io/library/busybox:1.37"]);
@@ -45,13 +45,21 @@ pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
         jobs.iter().any(|job| job["spec"]["managedBy"] == JOB_CONTROLLER && has_condition(job, "Failed"))
     });
     run(node, &setup, &release);
+    the_watchdog_finds_the_leader(&node.in_namespace(NAMESPACE));
     // The incident has lasted through the upgrade, the adoption and the release.
     assert_eq!(receiver.messages(), [alert]);
     unchanged_cronjobs_bring_their_error_lines(&node.in_namespace("readme"), &receiver);
 
-    node.in_namespace(NAMESPACE).kubectl(&["delete", "secret", "team"]);
+    node.in_namespace(NAMESPACE).kubectl(&["delete", "secret", "team", "monitor"]);
     installation::uninstall(node);
     node.kubectl(&["delete", "namespace", "readme", "--wait=false"]);
+}
+
+fn the_watchdog_finds_the_leader(node: &Node) {
+    node.kubectl(&["create", "job", "watchdog-now", &format!("--from=cronjob/{NAME}-watchdog")]);
+    node.wait_until("the watchdog's success", || has_condition(&node.get("job/watchdog-now"), "Complete"));
+    let log = node.kubectl(&["logs", "job/watchdog-now"]);
+    assert!(log.starts_with(&format!("leader: {NAME}-")), "{log}");
 }
 
 fn unchanged_cronjobs_bring_their_error_lines(node: &Node, receiver: &Receiver) {
