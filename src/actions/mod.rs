@@ -21,4 +21,4 @@ pub(crate) use progress::progress;
 pub(crate) use request::{RunParameters, backfill};
 pub(crate) use target::Target;
 pub(crate) use trigger::trigger;
-pub(crate) use wait::wait;
+pub(crate) use wait::{Awaited, wait};

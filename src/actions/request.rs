@@ -64,12 +64,12 @@ impl Target<'_> {
     }
 }
 
-/// Requests a run for each scheduled time from `from` to `to`, or to now if that is earlier.
+/// Requests a run for each scheduled time from `from` to `to`, or to now if that is earlier. Returns their number.
 pub(crate) async fn backfill(
     target: &mut Target<'_>,
     (from, to): (WallTime, WallTime),
     parameters: &RunParameters,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<usize> {
     target.require_controller("trigger starts a single run with any controller").await?;
     let pending_runs =
         target.snapshot.plan(target.as_of).stored_pending_runs().map_err(|invalid| anyhow!(invalid.in_field()))?;
@@ -94,12 +94,12 @@ pub(crate) async fn backfill(
     };
     target.announce(&format!("backfill requested: {runs}"));
     if target.is_dry_run() {
-        times.into_iter().for_each(|at| target.report.info(format!("  {}", time(at))));
-        return Ok(());
+        times.iter().for_each(|at| target.report.info(format!("  {}", time(*at))));
+        return Ok(times.len());
     }
     target.report.info(format!("To stop it: {}", target.stop_command(&target.request_id())));
     if let Some(job) = super::trigger::blocker(target, true).filter(|_| !parameters.force) {
         target.warn(&format!("the backfill waits while Job {job} is active"));
     }
-    Ok(())
+    Ok(times.len())
 }

@@ -13,19 +13,25 @@ use crate::plan::RunId;
 use crate::query::follow::is_transient;
 use crate::query::{Evidence, Run, RunOutcome, text};
 
+/// What a command has requested.
+pub(crate) enum Awaited<'a> {
+    /// The Job of `trigger`, and the last failure cause that was seen while it ran.
+    Job { name: &'a str, last_cause: Option<Diagnosis> },
+    /// The number of runs of `backfill`. `show` gets a line whenever their progress changes.
+    Backfill { runs: usize, show: &'a dyn Fn(&str) },
+}
+
 /// Waits for the requested runs, and fails unless all of them succeed.
-///
-/// For `trigger`, `job` is the name of the run's Job, and `last_cause` is the last failure cause that was seen while it
-/// ran. For `backfill`, both are `None`.
-pub(crate) async fn wait(
-    target: &mut Target<'_>,
-    job: Option<&str>,
-    last_cause: Option<Diagnosis>,
-) -> anyhow::Result<()> {
+pub(crate) async fn wait(target: &mut Target<'_>, awaited: Awaited<'_>) -> anyhow::Result<()> {
+    let (job, last_cause) = match &awaited {
+        Awaited::Job { name, last_cause } => (Some(*name), last_cause.clone()),
+        Awaited::Backfill { .. } => (None, None),
+    };
     if target.is_dry_run() {
         return Ok(());
     }
     let (id, mut reported, mut unsuccessful) = (target.request_id(), BTreeSet::new(), 0);
+    let mut shown = String::new();
     loop {
         match target.refresh().await {
             Err(error) if is_transient(&error) => {
@@ -66,6 +72,17 @@ pub(crate) async fn wait(
         {
             unsuccessful += usize::from(run.outcome != RunOutcome::Succeeded);
             report(target, run, last_cause.as_ref());
+        }
+        if let Awaited::Backfill { runs: total, show } = &awaited {
+            let active = runs.iter().filter(|run| run.outcome == RunOutcome::Running).count();
+            let line = format!(
+                "{} of {total} runs have ended, {unsuccessful} without success; {active} active",
+                reported.len()
+            );
+            if line != shown {
+                show(&line);
+                shown = line;
+            }
         }
         if let Some(name) = aborted {
             let cause = runs.iter().find(|run| run.job.as_ref() == Some(&name)).and_then(|run| run.cause.as_ref());

@@ -83,6 +83,16 @@ pub(super) fn usage_error(error: &clap::Error, arguments: &[OsString]) {
     to_stderr(&text);
 }
 
+/// Asks `question` on standard error, and returns whether the next line of standard input agrees.
+pub(super) fn confirm(question: &str) -> io::Result<bool> {
+    to_stderr(&format!("{question} [y/N] "));
+    let mut answer = String::new();
+    if io::stdin().read_line(&mut answer)? == 0 {
+        to_stderr("\n");
+    }
+    Ok(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
+}
+
 fn to_stderr(text: &str) {
     // A failure to write to standard error cannot be reported anywhere.
     let _unwritten = io::stderr().write_all(escape::lines(text).as_bytes());

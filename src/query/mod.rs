@@ -29,6 +29,7 @@ mod read;
 mod record;
 mod recorded;
 mod remedy;
+mod rerun;
 mod review;
 mod settings;
 mod stuck;

@@ -11,6 +11,7 @@ mod list;
 mod logs;
 mod output;
 mod session;
+mod trigger;
 mod when;
 
 use std::process::ExitCode;
@@ -30,8 +31,8 @@ pub(super) enum CronCommand {
     Explain(explain::ExplainArgs),
     /// Print the logs of a run.
     Logs(logs::LogsArgs),
-    /// Start a run now.
-    Trigger(change::TriggerArgs),
+    /// Start a run now, of the named CronJobs or of those that have failed.
+    Trigger(trigger::TriggerArgs),
     /// Start a run for each scheduled time in a past range. Needs cronjob-controller.
     Backfill(change::BackfillArgs),
     /// Stop scheduled runs, until you resume them or until a time.
@@ -51,7 +52,7 @@ pub(super) fn execute(command: CronCommand) -> ExitCode {
         CronCommand::History(args) => on_runtime(history::execute(args)),
         CronCommand::Explain(args) => on_runtime(explain::execute(args)),
         CronCommand::Logs(args) => on_runtime(logs::execute(args)),
-        CronCommand::Trigger(args) => on_runtime(change::trigger(args)),
+        CronCommand::Trigger(args) => on_runtime(trigger::execute(args)),
         CronCommand::Backfill(args) => on_runtime(change::backfill(args)),
         CronCommand::Pause(args) => on_runtime(change::pause(args)),
         CronCommand::Resume(args) => on_runtime(change::resume(args)),

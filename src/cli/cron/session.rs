@@ -45,6 +45,11 @@ impl CommonArgs {
 }
 
 impl Session {
+    pub(super) async fn update_time(&mut self) -> anyhow::Result<()> {
+        self.as_of.now = self.client.server_time(Clock::system().wall()).await?;
+        Ok(())
+    }
+
     /// Reads the selected CronJobs and their Jobs.
     pub(super) async fn snapshots(&self, selection: &Selection) -> anyhow::Result<Vec<CronJobSnapshot>> {
         query::read_snapshots(&self.client, &self.scope, selection, &self.report).await

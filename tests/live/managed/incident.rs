@@ -61,6 +61,41 @@ async fn one_command_answers_each_question_after_a_restart_without_events() {
     }
     a_backfill_runs_each_time_once(&plane, last_night);
     a_pause_after_failures_is_explained_and_resumed(&plane, last_night).await;
+    the_victims_of_an_outage_run_again(&plane, last_night).await;
+}
+
+async fn the_victims_of_an_outage_run_again(plane: &ControlPlane, due: WallTime) {
+    plane.ctl("create namespace victims");
+    let names = ["a", "b", "healthy", "other-team", "suspended"];
+    for name in names {
+        let mut object = daily(APIS[0], name, due);
+        object["metadata"]["labels"] = json!({"team": if name == "other-team" { "other" } else { "shop" }});
+        let outcome = if name == "healthy" { "complete" } else { "fail" };
+        object["spec"]["jobTemplate"]["spec"] = json!({"backoffLimit": 0, "template": pod_template(outcome)});
+        plane.create_due("victims", &object, due, 1);
+    }
+    let health = || plane.cron_column("list -n victims", "health");
+    let failed = json!(["Failing", "Failing", "Healthy", "Failing", "Failing"]);
+    plane.eventually("ours", "the failures", || (health() == failed).then_some(())).await;
+    plane.cron(0, "pause suspended -n victims");
+    let repair = json!({"spec": {"jobTemplate": {"spec": {"template": pod_template("complete")}}}});
+    for name in names {
+        plane.ctl(&format!("patch -n victims cronjob.batch/{name} --type=merge -p {repair}"));
+    }
+
+    let line = "trigger --failed -n victims -l team=shop";
+    let jobs = || plane.items("jobs.batch -n victims").len();
+    let listed = plane.cron(1, line);
+    for expected in ["victims/a, ", "victims/suspended is left out: it is suspended", "a run of 2 CronJobs", "--yes"] {
+        assert_has(&listed, expected);
+    }
+    plane.cron(0, &format!("{line} --dry-run"));
+    assert_has(&plane.cron(0, &format!("{line} --since {}", rfc3339(minutes_from_now(2)))), "No CronJob");
+    assert_eq!(jobs(), 5);
+    assert_has(&plane.cron(0, &format!("{line} --since 9h --yes --wait")), "[2/2]");
+    assert_eq!((jobs(), health()), (7, json!(["Healthy", "Healthy", "Healthy", "Failing", "Suspended"])));
+    assert_has(&plane.cron(0, "trigger healthy other-team -n victims --wait"), "[2/2]");
+    assert_eq!(jobs(), 9);
 }
 
 fn why_did_it_not_run(plane: &ControlPlane, backup: &str, due: WallTime) {
@@ -102,7 +137,9 @@ fn a_backfill_runs_each_time_once(plane: &ControlPlane, due: WallTime) {
     let line = format!("backfill report --from {} --wait", rfc3339(times[2]));
     assert_has(&plane.cron(0, &format!("{line} --dry-run")), "3 runs");
     assert_eq!(plane.annotation_keys("cronjob.batch/report"), [""; 0]);
-    assert_eq!(plane.cron(0, &line).matches("Succeeded").count(), 3);
+    let printed = plane.cron(0, &line);
+    assert_eq!(printed.matches("Succeeded").count(), 3);
+    assert_has(&printed, "3 of 3 runs have ended");
     assert_eq!(plane.cron_column("history report", "scheduledTime"), json!(times));
     assert_eq!(plane.annotation_keys("cronjob.batch/report"), [HISTORY]);
 }
