@@ -70,8 +70,8 @@ fn describe_state(cronjob: &CronJobRecord, evidence: &Evidence, job: &JobObject,
     let findings = evidence.findings(job, now);
     let job_cause = findings.cause.filter(|cause| cause.kind.is_obstacle() && findings.pod.is_none());
     let is_held = job_cause.is_none() && job.state() == Some(JobState::Held);
-    if job_cause.is_none() && job_queue::is_shown_as_queued(cronjob, job, evidence, now) {
-        messages.push(job_queue::MESSAGE.to_owned());
+    if job_cause.is_none() {
+        messages.extend(job_queue::queue_message(cronjob, job, evidence, now).map(str::to_owned));
     }
     messages.extend(job_cause.map(|cause| cause.to_string()));
     messages.extend(is_held.then(|| "The Job is suspended or queued".to_owned()));

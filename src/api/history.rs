@@ -14,12 +14,14 @@ use super::decode::Time;
 use super::diagnosis::WireDiagnosis;
 use super::incident::{WireAnnouncement, WireClock, WireCondition, WireDelivery, WireDetails};
 use crate::model::{
-    Blocked, CreateError, Cutoff, Diagnosis, FinishedRun, History, Incident, JobResult, Reason, RunRecord,
+    Blocked, CreateError, Cutoff, Diagnosis, FinishedRun, History, Incident, JobResult, Reason, Removal, RunRecord,
     RunRequestProgress, SkipCause, SkippedRuns, StoredHistory, Stuck, Suspension, TrimmedEnds, Uid, shortened,
 };
 
 const VERSION: u32 = 1;
 const SKIPPED: &str = "skipped";
+const UNFINISHED: &str = "unfinished";
+const FAILED: &str = "failed";
 /// A longer annotation is treated as corrupt. This is several times the size of any that the controller writes.
 const MAX_BYTES: usize = 16 * 1024;
 
@@ -202,6 +204,9 @@ struct Entry<'a> {
     api_server_down: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     stuck: bool,
+    /// `unfinished` or `failed`; see [`Removal`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deleted: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     since: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -410,7 +415,12 @@ impl Entry<'_> {
             request: run.request.clone(),
             job: run.job.clone(),
             result,
-            stuck: run.was_stuck,
+            stuck: run.removal == Removal::Stuck,
+            deleted: match run.removal {
+                Removal::Unfinished => Some(UNFINISHED),
+                Removal::Failed => Some(FAILED),
+                Removal::Unseen | Removal::Stuck => None,
+            },
             delay: run.delay_s,
             duration: run.duration_s,
             start: run.start_s,
@@ -460,7 +470,13 @@ impl Entry<'_> {
             request: self.request.clone(),
             job: self.job.clone(),
             result,
-            was_stuck: self.stuck && result == JobResult::Unknown,
+            removal: match self.deleted {
+                _ if result != JobResult::Unknown => Removal::Unseen,
+                _ if self.stuck => Removal::Stuck,
+                Some(UNFINISHED) => Removal::Unfinished,
+                Some(FAILED) => Removal::Failed,
+                _ => Removal::Unseen,
+            },
             delay_s: self.delay,
             duration_s: self.duration,
             start_s: self.start,

@@ -137,6 +137,7 @@ impl Manager {
         let (watches, recorder, created_jobs) = (clients.watches, recorder.with_budget(), CreatedJobs::default());
         let needs = needs(controllers, &options, &run_options);
         let read_limit = Arc::new(ReadLimit::default());
+        let queues = Arc::default();
         let log_rate = super::cronjob::LogRate::new(&clock);
         let scheduler_queue =
             run_options.wait_for_scheduler.then(|| Arc::new(SchedulerQueue::new(clock.clone(), metrics.jobs.clone())));
@@ -160,6 +161,7 @@ impl Manager {
                 tables: tables.clone(),
                 read_limit: read_limit.clone(),
                 log_rate: log_rate.clone(),
+                queues: Arc::clone(&queues),
             }
         };
         let scopes: Vec<_> = instances(&run_options.namespaces, seed).into_iter().map(scope).collect();

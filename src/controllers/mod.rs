@@ -77,6 +77,7 @@ struct Deps {
     tables: cronjob::Tables,
     read_limit: Arc<ReadLimit>,
     log_rate: cronjob::LogRate,
+    queues: Arc<crate::health::Queues>,
 }
 
 /// The metrics that controllers report to.

@@ -3,6 +3,8 @@
 //!
 //! The page shows nothing of the Job template, whose environment variables and arguments can hold secrets.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::response::Response;
 use futures::future::OptionFuture;
@@ -59,7 +61,7 @@ struct Detail<'a> {
 }
 
 pub(super) async fn page(
-    app: &App,
+    app: &Arc<App>,
     group: &str,
     key: &ObjectKey,
     selection: RunSelection,
@@ -80,7 +82,7 @@ pub(super) async fn page(
         let text = format!("{key} ({group}) does not exist, or is outside this dashboard’s scope: {}.", frame.scope);
         return frame.message(StatusCode::NOT_FOUND, "CronJob not found", &text);
     };
-    let evidence = app.evidence.of_cronjob(&app.options, &snapshot).latest().await;
+    let evidence = app.evidence.of_cronjob(app, &snapshot).latest().await;
     let awaits_evidence = evidence.is_none();
     let evidence = evidence.unwrap_or_default();
     let (runs, invocation) = (snapshot.runs(as_of, &evidence), &app.options.client.invocation);

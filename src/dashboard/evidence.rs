@@ -49,19 +49,17 @@ impl EvidenceCache {
     pub(super) fn of_all(&self, app: Arc<App>) -> Arc<Read<Evidence>> {
         self.overview.get(app.options.clock.mono(), (), "", async move {
             let as_of = AsOf { now: app.options.now(), local: app.options.local };
-            let snapshots: Vec<_> = (app.cache.views(&app.options).iter())
-                .flat_map(|view| view.snapshots())
-                .filter(|snapshot| snapshot.needs_evidence(as_of))
-                .collect();
-            Evidence::read_many(&app.options.client, &snapshots, as_of).await
+            Evidence::read_many(&app.options.client, &all_snapshots(&app), as_of).await
         })
     }
 
-    pub(super) fn of_cronjob(&self, options: &DashboardOptions, snapshot: &CronJobSnapshot) -> Arc<Read<Evidence>> {
+    pub(super) fn of_cronjob(&self, app: &Arc<App>, snapshot: &CronJobSnapshot) -> Arc<Read<Evidence>> {
+        let (options, app) = (&app.options, app.clone());
         let (client, owned_snapshot, cronjob) = (options.client.clone(), snapshot.clone(), &snapshot.cronjob);
         let now = options.now();
         let read = async move {
             let mut evidence = Evidence::read(&client, &owned_snapshot).await;
+            evidence.add_queues(&all_snapshots(&app));
             evidence.find_outdated_jobs(&client, &owned_snapshot, now).await;
             evidence
         };
@@ -84,6 +82,10 @@ impl EvidenceCache {
             JobEvidence { evidence, pods: pods.unwrap_or_default() }
         })
     }
+}
+
+fn all_snapshots(app: &App) -> Vec<CronJobSnapshot> {
+    app.cache.views(&app.options).iter().flat_map(|view| view.snapshots()).collect()
 }
 
 /// The latest read for each key.

@@ -155,7 +155,9 @@ fn no_leader_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice>
     let since = views.iter().find_map(PartitionView::no_leader_since)?;
     Some(Notice {
         title: format!("No leader since {}.", times.absolute(&since)),
-        text: "cronjob-controller is down. Its CronJobs start no runs, and its Jobs may look active after their Pods have ended.".to_owned(),
+        text: "cronjob-controller is down or only observes. Its CronJobs start no runs, and its Jobs may look active \
+               after their Pods have ended."
+            .to_owned(),
         error: None,
     })
 }

@@ -31,6 +31,8 @@ pub(crate) struct PodAttempt {
     pub(crate) job_name: Box<str>,
     pub(crate) member: Member,
     pub(crate) stage: PodStage,
+    /// Whether no scheduler has bound it or found that no node fits.
+    pub(crate) awaits_scheduler: bool,
     /// Whether its volumes and its network are ready.
     is_set_up: bool,
     /// When its deletion was first requested. The kubelet's final DELETE overwrites that time in the Pod.
@@ -140,6 +142,7 @@ impl PodAttempt {
             job_name,
             member,
             stage,
+            awaits_scheduler: view.awaits_scheduler(),
             is_set_up: view.is_set_up(),
             deleted: view.deleted,
             grace_end,

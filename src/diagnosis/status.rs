@@ -60,6 +60,11 @@ impl<'a> PodView<'a> {
         }
     }
 
+    pub(super) fn awaits_scheduler(&self) -> bool {
+        let is_bound = self.pod.spec.node_name.is_some() || self.condition("PodScheduled", "True").is_some();
+        self.stage() == PodStage::Starting && !is_bound && self.unscheduled().is_none()
+    }
+
     pub(super) fn is_set_up(&self) -> bool {
         self.condition("PodReadyToStartContainers", "True").is_some()
     }

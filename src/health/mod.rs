@@ -13,6 +13,7 @@ mod assessment;
 mod incident;
 mod owed;
 mod progress;
+mod queues;
 mod results;
 mod run;
 mod starts;
@@ -29,7 +30,9 @@ use self::assessment::ConditionState;
 pub(crate) use self::assessment::{Assessment, HealthReason};
 pub(crate) use self::incident::{IncidentChange, advance};
 pub(crate) use self::progress::{Active, Queued, STARTUP};
+pub(crate) use self::queues::{Queues, Stage};
 pub(crate) use self::run::{Run, RunOutcome, RunSource, display_as_serialized};
+pub(crate) use self::starts::QUEUE_SHOWN_AFTER;
 use self::stop::Stop;
 use crate::model::{Health, History, Lapse, WallTime, earlier_of};
 use crate::plan::{CronJobObject, InvalidSchedule, PendingRuns, Plan};
@@ -54,6 +57,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) unrecorded: Option<&'a Run>,
     /// The runs whose Jobs have not ended, oldest first.
     pub(crate) active: Vec<Active<'a>>,
+    /// When the other CronJob controller last worked on a run that is no newer than the `unrecorded` one.
+    pub(crate) queue_moved: Option<WallTime>,
     /// The latest scheduled time that has a success; see [`History::succeeded_with`].
     pub(crate) succeeded: Option<WallTime>,
     /// Whether this controller starts the runs.

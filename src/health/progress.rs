@@ -40,11 +40,12 @@ pub(crate) struct Active<'a> {
     pub(crate) queued: Option<Queued>,
 }
 
-/// The wait of a Job in its Job controller's queue, during which none of its limits applies.
+/// The wait of a Job in the queue of its Job controller or of the scheduler, during which none of its limits applies.
 #[derive(Clone, Copy)]
 pub(crate) struct Queued {
     pub(crate) shown_from: WallTime,
     pub(crate) until: WallTime,
+    pub(crate) message: &'static str,
 }
 
 /// Several scheduled runs that are active at once.
@@ -111,7 +112,13 @@ impl Active<'_> {
 
     /// Whether this is a scheduled run whose Job is neither suspended nor queued.
     fn can_pile_up(&self) -> bool {
-        self.run.request.is_none() && self.queued.is_none() && self.state().is_some_and(|state| state != JobState::Held)
+        // Such a run has the limit for starting, and may only wait for a scheduler or a kubelet that is behind.
+        let is_starting = self.run.cause.is_none()
+            && self.pods.is_some_and(|pods| !pods.is_empty() && pods.iter().all(|pod| pod.stage == PodStage::Starting));
+        self.run.request.is_none()
+            && self.queued.is_none()
+            && !is_starting
+            && self.state().is_some_and(|state| state != JobState::Held)
     }
 }
 
@@ -121,7 +128,7 @@ impl Facts<'_> {
         self.successes().filter_map(|run| run.duration_seconds).map(|seconds| TimeDelta::seconds(seconds.into()))
     }
 
-    pub(super) fn longest_success(&self) -> Option<TimeDelta> {
+    pub(crate) fn longest_success(&self) -> Option<TimeDelta> {
         self.durations().max()
     }
 
@@ -154,18 +161,26 @@ impl Facts<'_> {
         limits.into_iter().flatten().find(|limit| self.is_stuck_after(limit.end, timer))
     }
 
-    /// Whether the active Job with this name is merely slow: it is working, and has not taken so long that it seems to
-    /// hang.
+    /// Whether the active Job with this name is merely slow, and runs of about its age have succeeded.
     pub(crate) fn only_overruns(&self, job: &str) -> bool {
+        self.longest_success().is_some() && self.may_be_healthy(job)
+    }
+
+    /// How long a run may take before it is unusual.
+    fn plausible_duration(&self) -> TimeDelta {
+        self.longest_success().map_or(HUNG_AFTER, |usual| usual * 2)
+    }
+
+    /// Whether the active Job with this name is working, and nothing suggests that it hangs.
+    pub(crate) fn may_be_healthy(&self, job: &str) -> bool {
         let Some(active) = self.active.iter().find(|active| active.run.job.as_deref() == Some(job)) else {
             return false;
         };
         let is_working =
             active.state() == Some(JobState::Running) || active.pods().any(|pod| pod.stage == PodStage::Started);
-        let hung_after = HUNG_AFTER.max(self.longest_success().unwrap_or_default() * HUNG_FACTOR);
         is_working
             && active.run.cause.is_none()
-            && self.now - active.run.created() < hung_after
+            && self.now - active.run.created() <= self.plausible_duration()
             && self.passed_limit(active, &mut Timer::new(self.now)).is_none()
     }
 
@@ -307,8 +322,9 @@ impl Facts<'_> {
             return None;
         }
         // Runs may overlap by design, so the oldest is stuck only once it takes far longer than recent runs did.
-        let allowed = self.longest_success().map_or(HUNG_AFTER, |usual| usual * 2);
-        let started = first.started().filter(|_| self.is_ours);
+        let allowed = self.plausible_duration();
+        let first_container = first.pods().filter_map(|pod| pod.started).min();
+        let started = first_container.or(first.started().filter(|_| self.is_ours));
         Some(Pile { oldest, count, limit: later_of(oldest.created(), started) + allowed })
     }
 

@@ -5,7 +5,7 @@
 
 use chrono::TimeDelta;
 
-use super::{ConditionState, Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
+use super::{ConditionState, Facts, GRACE, HealthReason, Run, RunOutcome, RunSource, Stop, Timer, text};
 use crate::model::{Health, IncidentCondition, NotificationKind, Policy, Reason, WallTime};
 
 /// A problem flaps if it returns within this time after it ended.
@@ -15,6 +15,8 @@ const FLAPPING_NEEDS: u8 = 3;
 /// The tolerance for the end of a run, which is known only to the second and comes from another clock than its
 /// scheduled time.
 const ROUNDING: TimeDelta = TimeDelta::seconds(5);
+/// With a shorter `ttlSecondsAfterFinished`, a Job may be gone before a busy controller has seen it succeed.
+const SHORTEST_RELIABLE_TTL_S: u32 = 600;
 
 fn describe(run: &Run) -> &str {
     run.message.as_deref().unwrap_or("The last Job failed")
@@ -79,7 +81,42 @@ impl Facts<'_> {
                 reasons.push(HealthReason::about(health, describe(run), run));
             }
         }
+        if reasons.is_empty() {
+            reasons.extend(self.failing_by_status());
+        }
         reasons
+    }
+
+    /// The reason `Failing`, if only the status is left of the runs, and it shows no success for two or more of them.
+    fn failing_by_status(&self) -> Option<HealthReason> {
+        if self.cronjob.job_ttl_s.is_some_and(|ttl_s| ttl_s < SHORTEST_RELIABLE_TTL_S) {
+            return None;
+        }
+        let last_success = self.cronjob.status.last_successful_time;
+        let since = last_success.max(self.repaired()).or(self.cronjob.creation_time)?;
+        let mut ended = self.scheduled().filter(|run| run.job.is_some() && run.outcome != RunOutcome::Running);
+        let reason = match ended.next() {
+            Some(run) if run.outcome == RunOutcome::Unknown && run.source == RunSource::Inferred => {
+                HealthReason::about(Health::Failing, "", run)
+            }
+            Some(_) => return None,
+            // The next run has replaced that one in the status, and has yet to show that the problem is over.
+            None => {
+                let stored = self.history().incident().problem.as_ref();
+                let stored = stored.filter(|stored| stored.ended.is_none() && stored.health == Health::Failing)?;
+                HealthReason::new(Health::Failing, "", stored.run.at)
+            }
+        };
+        let second_run = self.pending_runs.ok()?.times_after(since).nth(1)?;
+        if reason.run.at < second_run {
+            return None;
+        }
+        let message = match last_success {
+            Some(at) => format!("Its status shows no success for {}", text::duration((self.now - at).num_seconds())),
+            None => "Its status shows no success since its creation".to_owned(),
+        };
+        let message = message + ", although runs have started. Their Jobs are deleted";
+        Some(HealthReason { message, cause: Some("NoSuccess".to_owned()), ..reason })
     }
 
     /// The newest run, if another controller has missed it. That controller records no skips, and it gets [`GRACE`] in
@@ -184,7 +221,21 @@ impl Facts<'_> {
             return 0;
         }
         // If the same run is stuck again, that is not flapping, but the run has to succeed to end the condition.
-        if current.run.at > stored.run.at { FLAPPING_NEEDS } else { 1 }
+        if current.run.at <= stored.run.at {
+            return 1;
+        }
+        if self.is_same_problem(stored, current) { FLAPPING_NEEDS } else { 0 }
+    }
+
+    /// Whether `current` is the problem of the ended condition again. Their causes decide that if both are known. A
+    /// blocked run is stuck first and missed later, so otherwise only a failure differs from those two.
+    fn is_same_problem(&self, ended: &IncidentCondition, current: &HealthReason) -> bool {
+        let earlier_cause = self.runs.iter().find(|run| run.is(&ended.run)).and_then(Run::cause_kind);
+        if let (Some(earlier), Some(cause)) = (earlier_cause, current.job.as_deref().and_then(Run::cause_kind)) {
+            return earlier == cause;
+        }
+        let is_failure = |kind: NotificationKind| kind == NotificationKind::Failed;
+        ended.kinds.iter().any(|kind| is_failure(kind) == is_failure(current.health.kind()))
     }
 
     /// What keeps a condition open although its problem is absent at the moment.

@@ -8,6 +8,8 @@ use crate::plan::Budget;
 
 /// How far `status.lastScheduleTime` may be ahead of `now`. The CronJob may have been read well after `now` was taken.
 const AHEAD: TimeDelta = TimeDelta::minutes(30);
+/// Every run waits for a moment, so a shorter wait in a queue is not shown.
+pub(crate) const QUEUE_SHOWN_AFTER: TimeDelta = TimeDelta::seconds(10);
 
 /// The oldest scheduled run that has not started.
 pub(super) struct Unstarted {
@@ -34,8 +36,8 @@ impl Facts<'_> {
             Lapse::OnlyObserved => (
                 Health::Blocked,
                 "OnlyObserved",
-                "It is adopted, but cronjob-controller only observes, so no controller starts its runs. Upgrade to the \
-                 managed preset, or release it"
+                "It is adopted, but cronjob-controller only observes, so no controller starts its runs. Upgrade the \
+                 chart with cronJobs: marked, or release it. A release ends its policies"
                     .to_owned(),
             ),
             Lapse::LostLabel => (
@@ -98,7 +100,12 @@ impl Facts<'_> {
         if scheduled_time > newest.last_time() {
             return None;
         }
-        let is_late = self.is_stuck_after(due_since + GRACE + TimeDelta::milliseconds(1), timer);
+        let is_late =
+            self.is_stuck_after(later_of(due_since, self.queue_moved) + GRACE + TimeDelta::milliseconds(1), timer);
+        if !is_late && self.queue_moved.is_some() {
+            let is_shown = due_since + QUEUE_SHOWN_AFTER <= self.now;
+            return is_shown.then(|| HealthReason::about(Health::Waiting, message, newest));
+        }
 
         let blocker = self.active.iter().map(|active| active.run).find(|run| run.job == newest.blocked_by);
         let is_waiting = newest.outcome == RunOutcome::Waiting;
@@ -118,7 +125,10 @@ impl Facts<'_> {
         if !is_overdue {
             return None;
         }
-        let message = format!("A run was due {}, and none has started", text::relative(due_since, self.now));
+        let mut message = format!("A run was due {}, and none has started", text::relative(due_since, self.now));
+        if let Some(moved) = self.queue_moved {
+            message += &format!(". Its controller last worked on such a run {}", text::relative(moved, self.now));
+        }
         Some(HealthReason::new(Health::Overdue, message, scheduled_time))
     }
 
@@ -130,7 +140,10 @@ impl Facts<'_> {
         if let Some(cause) = &run.cause {
             return Some(cause.to_string());
         }
-        let age = format!("That Job was created {}", text::relative(run.created(), self.now));
+        let mut age = format!("That Job was created {}", text::relative(run.created(), self.now));
+        if let Some(usual) = self.longest_success() {
+            age += &format!("; recent runs took {}", text::duration(usual.num_seconds()));
+        }
         Some(match &run.message {
             Some(state) => format!("{age}. {state}"),
             None => age,

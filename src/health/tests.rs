@@ -112,6 +112,7 @@ impl Case {
             runs: &runs,
             unrecorded: None,
             active: active.collect(),
+            queue_moved: None,
             succeeded: None,
             is_ours: true,
             is_observed: false,

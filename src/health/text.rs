@@ -51,14 +51,17 @@ pub(crate) fn time(at: WallTime, zone: Zone) -> String {
 /// Describes a controller outage that lasts until `now`.
 pub(crate) fn no_leader(since: WallTime, now: WallTime, zone: Zone) -> String {
     let (since, ago) = (time(since, zone), relative(since, now));
-    format!("No leader since {since} ({ago}): cronjob-controller is down, so its CronJobs start no runs")
+    format!(
+        "No leader since {since} ({ago}): cronjob-controller is down or only observes, so its CronJobs start no runs"
+    )
 }
 
 /// Describes why a run does not start, or did not. `is_current` selects the present tense.
 pub(crate) fn cause(cause: &SkipCause, is_current: bool) -> String {
     let is = if is_current { "is" } else { "was" };
     if let Some(since) = cause.no_leader_since {
-        return format!("cronjob-controller {is} down, with no leader since {}", time(since, Zone::UTC));
+        let state = if is_current { "is down or only observes" } else { "was down" };
+        return format!("cronjob-controller {state}, with no leader since {}", time(since, Zone::UTC));
     }
     let job = cause.job.as_ref().map_or_else(|| "Another Job".to_owned(), |name| format!("Job {name}"));
     let upstream = cause.upstream().map_or("", |name| name);

@@ -8,6 +8,7 @@ use anyhow::Context;
 use chrono::TimeDelta;
 
 use super::adopt::policy_errors;
+use super::bursts::check_bursts;
 use super::creators::{AdmissionFinding, compare_creators};
 use super::installation::{UPGRADE, user_name};
 use super::jobs::JobEntry;
@@ -20,7 +21,7 @@ use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Instal
 use crate::api::rfc3339;
 use crate::client::{Controller, Leader, read_calendars};
 use crate::controllers::managed_by;
-use crate::model::{Adoption, OBSERVED_LABEL, RUN_FINALIZER, StoredHistory, WallTime};
+use crate::model::{Adoption, Lapse, OBSERVED_LABEL, RUN_FINALIZER, StoredHistory, WallTime};
 use crate::plan::CronJobObject;
 use crate::query::{CronJobSnapshot, NamespaceSnapshot};
 use crate::reconcile::unrecorded::unlisted_job_warning;
@@ -41,7 +42,13 @@ pub(crate) async fn check_installation(
 ) -> anyhow::Result<()> {
     check_version(client, report).await?;
     let (lease, leader) = (&installation.lease, installation.leader(client).await);
+    let account = &installation.service_account;
+    let is_missing = matches!(leader, Ok(Leader::NoLease)) && installation.lacks_account(client).await;
     match &leader {
+        _ if is_missing => report.error(format!(
+            "cronjob-controller is not installed: no controller holds the Lease {lease}, and the service account \
+             {account} does not exist. For an installation with other names, pass --lease and --service-account"
+        )),
         Ok(Leader::Elected(holder)) => report.info(format!("leader: {holder}")),
         Ok(Leader::Observer { holder, .. }) => {
             report.info(format!("leader: {holder}"));
@@ -59,11 +66,14 @@ pub(crate) async fn check_installation(
     let jobs = scope.jobs(client, report).await?;
 
     let only_observes = matches!(leader, Ok(Leader::Observer { .. }));
-    let needs = NeededPermissions::of(scope, installation, &cronjobs, &jobs, only_observes);
-    needs.check(client, scope, &installation.service_account, report).await;
+    if !is_missing {
+        let needs = NeededPermissions::of(scope, installation, &cronjobs, &jobs, only_observes);
+        needs.check(client, scope, account, report).await;
+    }
     check_receivers(&cronjobs, receivers, report);
     check_rejected_notifications(client, scope, report).await;
     check_logs(&cronjobs, report);
+    check_bursts(&cronjobs, &jobs, read_at, report);
     check_active_lists(&cronjobs, &jobs, read_at, report);
     for pod in scope.pods_held_too_long(client, &jobs, installation, report).await {
         pod.report(client, installation, report);
@@ -118,7 +128,7 @@ fn check_observed(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Comm
     report.info(format!("CronJobs: {recorded} of {} have a run history", cronjobs.len()));
     for entry in cronjobs {
         if entry.marks().has_placeholder_deadline() {
-            let release = client.invocation.own(&format!("release {}", entry.arguments()));
+            let release = client.invocation.own(&format!("{} {}", Lapse::OnlyObserved.repair(), entry.arguments()));
             report.error(format!("{entry} is adopted, but this installation only observes; run `{release}`"));
         } else if entry.marks().adoption() == Adoption::DeadlineOnly {
             report.warning(format!("{entry}: the built-in controller starts no run with a starting deadline of 0"));
@@ -282,8 +292,8 @@ async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controlle
             report_finalizer(client, entry, &format!("`{release}` removes it"), report).await;
         }
         if entry.depends_on(job_controller) {
-            let release =
-                client.invocation.own(&format!("release --all -n {} --hand-back-jobs", entry.job.key.namespace));
+            let release = format!("release --all -n {} --hand-back-jobs --without-policies", entry.job.key.namespace);
+            let release = client.invocation.own(&release);
             report.error(format!("{entry} is unfinished and only {job_controller} can run it; see `{release}`"));
         }
     }

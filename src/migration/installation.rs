@@ -1,10 +1,11 @@
 //! Identifies an installation of the controller, lists the RBAC permissions that its service account needs, and checks
 //! them with access reviews.
 
+use k8s_openapi::api::core::v1::ServiceAccount;
 use serde_json::json;
 
 use crate::api::wire;
-use crate::client::{Client, Leader, read_leader};
+use crate::client::{Client, Leader, collection, read_leader};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Flavor, ObjectKey};
 use crate::util::percent;
@@ -21,6 +22,13 @@ pub(crate) struct Installation {
 impl Installation {
     pub(super) async fn leader(&self, client: &Client) -> Result<Leader, ApiFailure> {
         read_leader(client, &self.lease, self.clock.wall()).await
+    }
+
+    /// Whether the service account is known not to exist.
+    pub(super) async fn lacks_account(&self, client: &Client) -> bool {
+        let ObjectKey { namespace, name } = &self.service_account;
+        let path = format!("{}/{}", collection::<ServiceAccount>(Some(namespace)), percent::encode(name));
+        matches!(client.find(&path).await, Ok(None))
     }
 }
 

@@ -10,6 +10,7 @@
 //! object is reported and does not stop the others.
 
 mod adopt;
+mod bursts;
 mod creators;
 mod difference;
 mod doctor;

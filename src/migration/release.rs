@@ -326,8 +326,8 @@ impl Release<'_> {
                 let lease = &self.installation.lease;
                 let last = if owner_of(&job.job).is_some() { "pass --hand-back-jobs" } else { "delete the Job" };
                 self.report.error(format!(
-                    "{problem}, but no controller holds the Lease {lease}; start the controller, name its Lease with \
-                     --lease, or {last}"
+                    "{problem}, but no controller that runs Jobs holds the Lease {lease}; start one, name its Lease \
+                     with --lease, or {last}"
                 ));
             } else if deadline.is_some() {
                 self.report.error(format!("{problem}; wait longer or delete the Job"));

@@ -70,10 +70,10 @@ impl Lapse {
     /// How long a lapse lasts before receivers are notified. A sync may change the fields in separate steps.
     pub(crate) const ANNOUNCED_AFTER: TimeDelta = TimeDelta::minutes(2);
 
-    /// The `kubectl cron` command that ends it.
+    /// The `kubectl cron` command that ends it. It starts no run that a policy holds.
     pub(crate) fn repair(self) -> &'static str {
         match self {
-            Self::OnlyObserved => "release",
+            Self::OnlyObserved => "release --without-policies --hand-back-jobs",
             Self::LostLabel | Self::RestoredDeadline => "adopt",
         }
     }

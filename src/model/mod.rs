@@ -48,7 +48,7 @@ pub(crate) use days::{Day, DayCounts, Days};
 pub(crate) use diagnosis::{CauseDetail, Diagnosis, FailureKind, Member};
 pub(crate) use event::StoredEvent;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
-pub(crate) use excerpt::{best_line, excerpt, first_error_word};
+pub(crate) use excerpt::{best_line, error_line, excerpt, first_error_word};
 pub use failure::ApiFailure;
 pub(crate) use failure::LONGEST_ADMISSION;
 pub(crate) use history::{Blocked, CreateError, Cutoff, History, RunRequestProgress, StoredHistory, TrimmedEnds};
@@ -75,7 +75,8 @@ pub use pod::{
 pub(crate) use role::{CronJobSelector, Role};
 pub(crate) use rules::named_rules;
 pub(crate) use run::{
-    FinishedRun, JobResult, Reason, RunKey, RunRecord, SkipCause, SkippedRuns, earlier_of, later_of, seconds_between,
+    FinishedRun, JobResult, Reason, Removal, RunKey, RunRecord, SkipCause, SkippedRuns, earlier_of, later_of,
+    seconds_between,
 };
 pub use run_result::RunResult;
 

@@ -240,6 +240,8 @@ pub(crate) struct Notification {
     pub(crate) blocker: Option<JobSpan>,
     /// As in `kubectl cron history -o json`: `Failed`, `TimedOut`, `Skipped`, `Running` and so on.
     pub(crate) outcome: String,
+    /// Whether the run explains the notification. It does not if an adoption lapses, or an incident ends without a run.
+    pub(crate) is_about_run: bool,
     /// Whether the outcome is `Running` although no container has started.
     pub(crate) is_pending: bool,
     /// One word, such as `OOMKilled` or `Forbid`.
@@ -258,6 +260,13 @@ pub(crate) struct Notification {
     pub(crate) is_deletion: bool,
     pub(crate) duration_s: Option<u32>,
     pub(crate) failures_in_a_row: u32,
+    /// `status.lastSuccessfulTime`.
+    pub(crate) last_success: Option<WallTime>,
     /// The `kubectl cron` command that shows more.
     pub(crate) command: String,
+}
+
+impl Notification {
+    /// The `cause` of every problem in a namespace that is being deleted.
+    pub(crate) const NAMESPACE_DELETED: &str = "NamespaceDeleted";
 }

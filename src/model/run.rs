@@ -193,6 +193,18 @@ impl RunKey {
     }
 }
 
+/// What the monitor knows about a Job that was deleted before its result was recorded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Removal {
+    /// The Job may have finished first.
+    Unseen,
+    /// It had not finished. Once, that may be a user's wish.
+    Unfinished,
+    /// It had not finished, and an attempt had failed, or the run before or after it was deleted unfinished too.
+    Failed,
+    Stuck,
+}
+
 /// A run that had a Job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FinishedRun {
@@ -203,8 +215,8 @@ pub(crate) struct FinishedRun {
     /// The name of its Job, unless it is a scheduled run. Releases up to 0.4.0 left it out for their own requests.
     pub(crate) job: Option<Arc<str>>,
     pub(crate) result: JobResult,
-    /// Whether its Job was stuck when it was deleted. See [`Self::reported_result`].
-    pub(crate) was_stuck: bool,
+    /// What is known about the deletion of its Job, if the result is unknown. See [`Self::reported_result`].
+    pub(crate) removal: Removal,
     /// From the scheduled time to the creation of the Job.
     pub(crate) delay_s: Option<u32>,
     /// From the creation of the Job to its end.
@@ -223,7 +235,17 @@ impl FinishedRun {
 
     pub(crate) fn new(at: WallTime, result: JobResult, created: Option<WallTime>, ended: Option<WallTime>) -> Self {
         let (delay_s, duration_s) = (seconds_between(Some(at), created), seconds_between(created, ended));
-        Self { at, request: None, job: None, result, was_stuck: false, delay_s, duration_s, start_s: None, cause: None }
+        Self {
+            at,
+            request: None,
+            job: None,
+            result,
+            removal: Removal::Unseen,
+            delay_s,
+            duration_s,
+            start_s: None,
+            cause: None,
+        }
     }
 
     pub(crate) fn end(&self) -> Option<WallTime> {
@@ -238,10 +260,10 @@ impl FinishedRun {
         self.key().is_same(&other.key())
     }
 
-    /// The result for reports, which count a stuck run that was deleted as failed. Scheduling decisions read `result`
+    /// The result for reports, which count some deleted runs as failed. Scheduling decisions read `result`
     /// instead, so that reporting never changes which runs start.
     pub(crate) fn reported_result(&self) -> JobResult {
-        if self.was_stuck { JobResult::Failed } else { self.result }
+        if self.removal >= Removal::Failed { JobResult::Failed } else { self.result }
     }
 }
 

@@ -14,6 +14,7 @@ mod gauges;
 mod incident;
 mod logs;
 mod outcomes;
+mod removal;
 mod state;
 
 use std::ops::RangeInclusive;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use chrono::SubsecRound;
 
 use super::state::Unexplained;
-use super::{Effect, Monitor};
+use super::{Effect, Monitor, removal};
 use crate::model::{
     Announcement, EventContent, EventType, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Reason, Role,
     RunRecord, SkippedRuns, Uid, seconds_between,
@@ -56,8 +56,8 @@ impl Monitor<'_> {
     fn explain(&mut self, handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, job: &Job) {
         let known = self.sources.find_job(job);
         let mut run = self.with_cause(run, job, known.as_deref());
-        if !self.has_missed_deletion(&handle.stored().uid, job) {
-            run = with_stuck(handle.history(), run, job);
+        if run.result == JobResult::Unknown && !self.has_missed_deletion(&handle.stored().uid, job) {
+            run = removal::classified(handle, run, job);
         }
         let run = self.with_output(handle, run, job);
         handle.edit_lazily().amend(&run);
@@ -216,23 +216,6 @@ impl Monitor<'_> {
 
 fn has_specific_cause(run: &FinishedRun) -> bool {
     run.cause.as_ref().is_some_and(|cause| cause.is_specific())
-}
-
-/// Records in `run` whether its `job` was stuck when it was deleted. The incident names only the oldest stuck Job, but
-/// also covers the others with the same cause.
-fn with_stuck(history: &History, run: FinishedRun, job: &Job) -> FinishedRun {
-    let Some(stuck) = &history.incident().stuck else { return run };
-    if run.result != JobResult::Unknown {
-        return run;
-    }
-    if stuck.job.as_ref() == Some(&job.key.name) {
-        return FinishedRun { was_stuck: true, cause: stuck.cause.clone().or(run.cause), ..run };
-    }
-    let was_stuck = match (&stuck.cause, &run.cause) {
-        (Some(announced), Some(own)) => own.kind == announced.kind && own.kind.is_obstacle(),
-        _ => false,
-    };
-    FinishedRun { was_stuck, ..run }
 }
 
 /// `run` with what the monitor has added to its entry in `history`.

@@ -91,6 +91,7 @@ fn data(notification: &Notification, context: MessageContext) -> Value {
         "terminationMessage": context.termination_message(notification),
         "durationSeconds": notification.duration_s,
         "failuresInARow": notification.failures_in_a_row,
+        "lastSuccessfulTime": text::last_success(notification),
         "command": notification.command,
         "labels": (!labels.is_empty()).then_some(labels),
         "links": (!links.is_empty()).then_some(links),

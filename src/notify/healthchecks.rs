@@ -75,7 +75,13 @@ impl Protocol for Healthchecks {
         age < MAX_CHECK_IN_AGE
     }
 
-    fn should_queue(&self, _outbox: &mut Outbox, notification: &Notification, recipient: &Recipient) -> bool {
+    fn should_queue(
+        &self,
+        _outbox: &mut Outbox,
+        notification: &Notification,
+        recipient: &Recipient,
+        _now: Instant,
+    ) -> bool {
         is_current(notification, recipient)
     }
 

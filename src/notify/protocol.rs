@@ -16,7 +16,7 @@ use super::alerts::AlertUpdate;
 use super::cloudevents::CloudEvents;
 use super::healthchecks::Healthchecks;
 use super::queue::FIRST_BACKOFF;
-use super::slack::Slack;
+use super::slack::{Entry, Slack};
 use super::state::Outbox;
 use super::text::MessageContext;
 use super::{FileError, Notice, ReceiverType, Request};
@@ -79,7 +79,13 @@ pub(super) trait Protocol: Sync {
     }
 
     /// Whether to queue a notification that is routed to the receiver. One that is left out does not count as dropped.
-    fn should_queue(&self, _outbox: &mut Outbox, _notification: &Notification, _recipient: &Recipient) -> bool {
+    fn should_queue(
+        &self,
+        _outbox: &mut Outbox,
+        _notification: &Notification,
+        _recipient: &Recipient,
+        _now: Instant,
+    ) -> bool {
         true
     }
 
@@ -122,7 +128,7 @@ pub(super) enum Batch {
     /// One notification. If the request fails, only the notifications of that CronJob back off.
     Single { notification: Arc<Notification>, encode: fn(&Notification, MessageContext) -> Request },
     /// Several notifications in one message.
-    Digest { notifications: Vec<Arc<Notification>>, encode: EncodeDigest },
+    Digest { entries: Vec<Entry>, encode: EncodeDigest },
     /// The current state of several alerts.
     Alerts { updates: Vec<AlertUpdate>, encode: fn(&[AlertUpdate], WallTime, MessageContext) -> Request },
 }
@@ -131,14 +137,14 @@ impl Batch {
     pub(super) fn first(&self) -> Option<&Arc<Notification>> {
         match self {
             Self::Single { notification, .. } => Some(notification),
-            Self::Digest { notifications, .. } => notifications.first(),
+            Self::Digest { entries, .. } => entries.first()?.notifications.first(),
             Self::Alerts { updates, .. } => updates.first().map(|update| &update.alert.notification),
         }
     }
 }
 
-/// Returns the request, and how many notifications from the start of the slice it covers. The others stay queued.
-pub(super) type EncodeDigest = fn(&[Arc<Notification>], MessageContext) -> (Request, usize);
+/// Returns the request, and how many entries from the start of the slice it covers. The others stay queued.
+pub(super) type EncodeDigest = fn(&[Entry], MessageContext) -> (Request, usize);
 
 /// The pause between two requests to a receiver.
 pub(super) struct Pacing {

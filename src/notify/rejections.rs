@@ -27,7 +27,7 @@ impl Rejection {
     pub(crate) fn message(&self) -> String {
         format!(
             "The receiver {} rejected a notification with HTTP status {} at {}, so it was dropped. Check its URL and \
-             token with `notify test {0}`",
+             token with `/cronjob-controller notify test {0}` in one of the controller's Pods",
             self.receiver,
             self.status,
             timestamp(self.time)

@@ -49,6 +49,7 @@ impl Sample {
             job: Some(JobSpan { pod_prefix_len: job.len(), name: job.into(), created: now, ended: Some(now) }),
             blocker: None,
             outcome: "Failed".to_owned(),
+            is_about_run: true,
             is_pending: false,
             cause: Some("Test".to_owned()),
             message: Some(TEST_MESSAGE.to_owned()),
@@ -59,6 +60,7 @@ impl Sample {
             is_deletion: false,
             duration_s: Some(0),
             failures_in_a_row: 0,
+            last_success: None,
             command: format!("kubectl cron list -n {namespace}"),
         }
     }

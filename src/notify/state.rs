@@ -18,6 +18,7 @@ use super::metrics::ReceiverMetrics;
 use super::protocol::{Batch, Protocol};
 use super::queue::{CAPACITY, Queue};
 use super::rejections::Rejections;
+use super::slack::Outbreaks;
 use crate::clock::Clock;
 use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Recipient};
 use crate::util::bucket::Bucket;
@@ -64,6 +65,7 @@ pub(super) struct Outbox {
     rejections: Rejections,
     pub(super) queue: Queue,
     pub(super) skips: RecentSkips,
+    pub(super) outbreaks: Outbreaks,
     pub(super) pings: PingLimit,
     pub(super) alerts: AlertSet,
 }
@@ -81,6 +83,7 @@ impl Outbox {
             rejections: Rejections::default(),
             queue: Queue::default(),
             skips: RecentSkips::new(CAPACITY),
+            outbreaks: Outbreaks::default(),
             pings: PingLimit::new(CAPACITY),
             alerts: AlertSet::default(),
         }
@@ -105,9 +108,9 @@ impl Outbox {
         }
     }
 
-    /// Updates the queue depth gauge and returns its value.
+    /// Updates the queue depth gauge and returns its value. What waits for the update of an outbreak is no backlog.
     fn update_depth(&self) -> usize {
-        let depth = self.queue.len() + self.alerts.due();
+        let depth = self.queue.len().saturating_sub(self.outbreaks.held()) + self.alerts.due();
         self.metrics.depth.set(i64::try_from(depth).unwrap_or(i64::MAX));
         depth
     }
@@ -217,7 +220,7 @@ impl State {
         let Some(index) = self.outboxes.iter().position(|outbox| outbox.name == *recipient.name) else { return false };
         let outbox = &mut self.outboxes[index];
         let protocol = outbox.protocol;
-        if !protocol.should_queue(outbox, notification, recipient) {
+        if !protocol.should_queue(outbox, notification, recipient, self.clock.mono()) {
             return false;
         }
         let lifetime = protocol.lifetime(notification, self.clock.wall());
@@ -276,6 +279,7 @@ impl State {
         for outbox in &mut self.outboxes {
             outbox.queue = Queue::default();
             outbox.skips = RecentSkips::new(CAPACITY);
+            outbox.outbreaks = Outbreaks::default();
             outbox.alerts = AlertSet::default();
             outbox.rejections = Rejections::default();
             outbox.update_depth();
@@ -296,8 +300,11 @@ impl State {
         }
         let outbox = &self.outboxes[index];
         outbox.update_depth();
-        let next_at = batches.is_empty().then(|| outbox.alerts.repeat_at().or_else(|| outbox.queue.retry_at()));
-        (batches, next_at.flatten())
+        if !batches.is_empty() {
+            return (batches, None);
+        }
+        let next_plan = outbox.outbreaks.next_plan(outbox.queue.len());
+        (batches, next_plan.or_else(|| outbox.alerts.repeat_at()).or_else(|| outbox.queue.retry_at()))
     }
 
     /// Drops the notifications whose lifetime has passed.
@@ -325,7 +332,12 @@ impl State {
             }
             (Batch::Single { notification, .. }, _) => self.dequeue(index, std::slice::from_ref(notification), dropped),
             (Batch::Digest { .. }, DeliveryOutcome::Retry(_)) => {}
-            (Batch::Digest { notifications, .. }, _) => self.dequeue(index, notifications, dropped),
+            (Batch::Digest { entries, .. }, _) => {
+                for entry in entries {
+                    self.outboxes[index].outbreaks.on_settled(entry, self.clock.mono());
+                    self.dequeue(index, &entry.notifications, dropped);
+                }
+            }
             (Batch::Alerts { updates, .. }, DeliveryOutcome::Retry(_)) => {
                 updates.iter().for_each(|update| outbox.alerts.on_failed(update));
             }

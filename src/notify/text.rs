@@ -52,6 +52,11 @@ pub(super) fn failures(notification: &Notification) -> Option<String> {
     (notification.kind.is_problem() && count > 0).then(|| count.to_string())
 }
 
+/// When a run last succeeded, if the notification is about a problem and the status shows a success.
+pub(super) fn last_success(notification: &Notification) -> Option<String> {
+    notification.last_success.filter(|_| notification.kind.is_problem()).map(timestamp)
+}
+
 pub(super) fn outcome(notification: &Notification) -> &str {
     if notification.is_pending { "Pending" } else { &notification.outcome }
 }
@@ -97,11 +102,12 @@ pub(super) fn summary(notification: &Notification) -> String {
 pub(super) fn description(notification: &Notification, context: MessageContext) -> String {
     let lines = [
         ("Cluster", context.cluster.map(Cow::from)),
-        ("Scheduled time", Some(timestamp(notification.scheduled_time).into())),
-        ("Outcome", Some(outcome(notification).into())),
+        ("Scheduled time", notification.is_about_run.then(|| timestamp(notification.scheduled_time).into())),
+        ("Outcome", notification.is_about_run.then(|| outcome(notification).into())),
         ("Cause", message(notification).or(notification.cause.as_deref().map(Cow::from))),
         ("Job", notification.job.as_ref().map(|job| Cow::from(&*job.name))),
         ("Failures in a row", failures(notification).map(Cow::from)),
+        ("Last success", last_success(notification).map(Cow::from)),
         ("Next", Some(notification.command.as_str().into())),
         ("Termination message", context.termination_message(notification)),
     ];

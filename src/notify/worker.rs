@@ -83,9 +83,9 @@ impl Worker {
         let context = shared.message_context(self.index);
         let request = match &mut batch {
             Batch::Single { notification, encode } => encode(notification, context),
-            Batch::Digest { notifications, encode } => {
-                let (request, covered) = encode(notifications, context);
-                notifications.truncate(covered);
+            Batch::Digest { entries, encode } => {
+                let (request, covered) = encode(entries, context);
+                entries.truncate(covered);
                 request
             }
             Batch::Alerts { updates, encode } => encode(updates, shared.clock.wall(), context),

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use chrono::SecondsFormat;
 
 use super::analysis::Analysis;
-use super::job_queue::is_shown_as_queued;
+use super::job_queue::queue_message;
 use super::{Advice, Controller, Explanation, Health, Run, RunOutcome, text};
 use crate::api::{has_output_policy, names_value, wire};
 use crate::client::Invocation;
@@ -81,9 +81,9 @@ impl Analysis<'_> {
 
     fn for_outage(&self) -> Vec<Advice> {
         let pods = "get pods -A -l app.kubernetes.io/name=cronjob-controller".to_owned();
-        let mut advice = vec![suggest_kubectl("Find out why the controller is down", pods)];
+        let mut advice = vec![suggest_kubectl("Find out why the controller runs no CronJobs", pods)];
         if self.cronjob.adoption == Adoption::Marked {
-            let release = self.command("release") + " --hand-back-jobs";
+            let release = self.command("release") + " --hand-back-jobs --without-policies";
             advice.push(suggest("To let the built-in controllers take over", release));
         }
         advice
@@ -121,7 +121,7 @@ impl Analysis<'_> {
             return None;
         }
         let job = self.snapshot.job_of(&stuck)?;
-        if self.facts(None).only_overruns(&job.key.name) {
+        if self.facts(None).may_be_healthy(&job.key.name) {
             return None;
         }
         Some(self.for_hung_job(&stuck))
@@ -211,6 +211,7 @@ impl Analysis<'_> {
                 advise(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
             ],
             None if run.cause.is_some() => Vec::new(),
+            None if self.is_queued(run) => vec![self.for_queue()],
             None if run.outcome == RunOutcome::Unknown
                 && Some(run.scheduled_time) <= self.history().trimmed_through =>
             {
@@ -231,6 +232,13 @@ impl Analysis<'_> {
             }
             _ => Vec::new(),
         }
+    }
+
+    fn for_queue(&self) -> Advice {
+        if self.snapshot.cronjob.controller == Controller::Ours {
+            return advise(format!("Wait for its turn. To shorten the queue, spread the runs with {PREFIX}jitter."));
+        }
+        advise("Wait for its turn. To shorten the queue, adopt the CronJobs or spread their schedules.")
     }
 
     /// For a run that waits for a slot in its pool (annotation `pool`).
@@ -276,11 +284,16 @@ impl Analysis<'_> {
             && job.finish.is_none()
         {
             let age = text::duration((self.now - job.creation_time.unwrap_or(self.now)).num_seconds());
-            if self.facts(None).only_overruns(&job.key.name) {
+            let facts = self.facts(None);
+            if facts.only_overruns(&job.key.name) {
                 return vec![advise(format!(
                     "Job {name} has been running for {age}. If runs need that long, lengthen the interval or let them \
                      overlap."
                 ))];
+            }
+            if facts.may_be_healthy(&job.key.name) {
+                let text = format!("Job {name} has been running for {age}, and no success shows how long runs take");
+                return vec![suggest(text, format!("{} --job {name}", self.command("logs")))];
             }
             if let Some(blocker) = self.blocker_of(run) {
                 advice.extend(blocker.message.as_ref().map(|message| advise(format!("The active Job: {message}"))));
@@ -317,9 +330,10 @@ impl Analysis<'_> {
                 suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
             }
             (RunOutcome::Running, Some(job))
-                if run.cause.is_none() && is_shown_as_queued(&self.snapshot.cronjob, job, self.evidence, self.now) =>
+                if run.cause.is_none()
+                    && queue_message(&self.snapshot.cronjob, job, self.evidence, self.now).is_some() =>
             {
-                advise(format!("Wait for its turn. To shorten the queue, spread the runs with {PREFIX}jitter."))
+                self.for_queue()
             }
             (RunOutcome::Failed, _) if has_no_logs(run) || run.was_deleted_stuck() => return None,
             (RunOutcome::Failed, Some(job)) if self.evidence.has_no_pods(job) => {

@@ -13,8 +13,10 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::details::OutdatedJobs;
 use super::{AsOf, Controller, CronJobRecord, CronJobSnapshot, pods};
+use crate::api::wire;
 use crate::client::{Client, collection};
 use crate::diagnosis::{JobFindings, LogEnd, PodAttempt, StoredEvent, diagnose};
+use crate::health::Queues;
 use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Policy, Uid, WallTime};
 
 /// For one CronJob, the Pods of this many Jobs are read.
@@ -41,11 +43,18 @@ pub(crate) struct Evidence {
     pub(super) outdated_jobs: Option<OutdatedJobs>,
     /// The Jobs that this process's Job controller runs. It is `None` in a command, which cannot know.
     pub(crate) jobs_run_by_us: Option<FxHashSet<Uid>>,
+    /// How far the other controllers have got, as far as that is known.
+    pub(crate) queues: Arc<Queues>,
     /// Messages about what could not be read.
     pub(crate) failures: Vec<String>,
 }
 
 impl Evidence {
+    pub(crate) fn with_queues(queues: Arc<Queues>) -> Self {
+        let (events, pods) = Default::default();
+        Self { events, pods, logs: Vec::new(), outdated_jobs: None, jobs_run_by_us: None, queues, failures: Vec::new() }
+    }
+
     /// Reads the events of one CronJob, the Pods of its Jobs, and the events that may explain the Jobs that have not
     /// succeeded.
     pub(crate) async fn read(client: &Client, snapshot: &CronJobSnapshot) -> Self {
@@ -98,6 +107,7 @@ impl Evidence {
             lists.extend(batches.map(|batch| list(batch, Vec::new())));
         }
         let mut evidence = Self::default();
+        evidence.add_queues(snapshots);
         if lists.len() > MOST_LISTS {
             lists.truncate(MOST_LISTS);
             evidence.failures.push("Some Pods and events were not read, because too many runs need them".to_owned());
@@ -107,6 +117,33 @@ impl Evidence {
             evidence.absorb(part);
         }
         evidence
+    }
+
+    /// Notes how far the other controllers have got with the Jobs of `snapshots`.
+    pub(crate) fn add_queues(&self, snapshots: &[CronJobSnapshot]) {
+        for snapshot in snapshots {
+            snapshot.jobs.iter().flatten().for_each(|job| self.queues.add_job(snapshot.cronjob.flavor, job));
+        }
+    }
+
+    /// If a run of `snapshot` is late, reads the other Jobs, which show whether it waits in a queue. It reads those of
+    /// all namespaces if the user may, and otherwise those of the CronJob's.
+    pub(crate) async fn read_queues(&self, client: &Client, snapshot: &CronJobSnapshot, as_of: AsOf) {
+        let is_unstarted = |job: &JobObject| job.start_time.is_none() && is_slow_to_start(job, as_of.now);
+        let cronjob = &snapshot.cronjob;
+        let has_unstarted_job = snapshot.jobs.iter().flatten().any(|job| is_unstarted(job));
+        if cronjob.controller == Controller::Ours || !has_unstarted_job && !snapshot.may_be_rejected(as_of) {
+            return;
+        }
+        let visit = |text: &str| {
+            JobObject::decode(cronjob.flavor, text).iter().for_each(|job| self.queues.add_job(cronjob.flavor, job))
+        };
+        for namespace in [None, Some(&*cronjob.key.namespace)] {
+            let path = wire(cronjob.flavor).jobs_path(namespace);
+            if client.list_text(&path, &ListParams::default(), visit).await.is_ok() {
+                return;
+            }
+        }
     }
 
     /// Lists the Pods of `jobs`, and the events that match each field selector in `events`.

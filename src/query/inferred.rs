@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use chrono::{DateTime, TimeDelta};
 
 use super::analysis::Analysis;
-use super::{AsOf, Controller, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, text};
+use super::{AsOf, Controller, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, job_queue, text};
 use crate::model::{LONGEST_ADMISSION, Reason, SkipCause, WallTime, earlier_of, later_of};
 use crate::plan::{PendingRuns, RunHold};
 
@@ -146,7 +146,8 @@ impl Analysis<'_> {
             Some(no_start) => no_start.into_run(at, outcome),
             None => {
                 let message = self.message_without_reason(at, outcome).map(str::to_owned);
-                Run { message, ..Run::new(at, outcome, RunSource::Inferred) }
+                let run = Run { message, ..Run::new(at, outcome, RunSource::Inferred) };
+                if self.is_queued(&run) { Run { message: Some(job_queue::FOR_JOB.to_owned()), ..run } } else { run }
             }
         }
     }

@@ -57,7 +57,9 @@ impl Analysis<'_> {
                 .or(run.cause_kind())
                 .or(unrecorded.as_ref().and_then(Run::label)),
             NotificationKind::Recovered => None,
-            _ => blocker.and_then(Run::cause_kind).or(run.label()),
+            _ => {
+                blocker.and_then(Run::cause_kind).or(run.label()).or(reason.and_then(|reason| reason.cause.as_deref()))
+            }
         };
         let message = match reason {
             Some(reason) => Some(reason.message.clone()),
@@ -69,7 +71,12 @@ impl Analysis<'_> {
         let may_send_output = kind.is_problem() && cronjob.policy().keep_output != KeepOutput::No;
         let output = if may_send_output { run.output().or(blocker.and_then(Run::output)) } else { None };
         let ended = if is_lasting(kind) { None } else { run.ended() };
-        let command = match reason.and_then(|reason| reason.lapse) {
+        let lapse = reason.and_then(|reason| reason.lapse);
+        let is_about_run = match kind {
+            NotificationKind::Recovered => matches!(run.outcome, RunOutcome::Succeeded | RunOutcome::Running),
+            _ => lapse.is_none(),
+        };
+        let command = match lapse {
             Some(lapse) => self.command(lapse.repair()),
             None => self.next_command(kind, key.at),
         };
@@ -91,6 +98,7 @@ impl Analysis<'_> {
             job: self.snapshot.job_span(&run),
             blocker: blocker.and_then(|blocker| self.snapshot.job_span(blocker)),
             outcome: run.outcome.to_string(),
+            is_about_run,
             is_pending: run.is_pending,
             cause: cause.map(str::to_owned),
             message,
@@ -101,6 +109,7 @@ impl Analysis<'_> {
             is_deletion: false,
             duration_s: if run.outcome == RunOutcome::Running { None } else { run.duration_seconds },
             failures_in_a_row,
+            last_success: cronjob.status.last_successful_time,
             command: format!("kubectl cron {command}"),
         }
     }
@@ -121,6 +130,8 @@ impl Analysis<'_> {
             NotificationKind::Missed | NotificationKind::Skipped => RunOutcome::Skipped,
             NotificationKind::Failed => RunOutcome::Failed,
             NotificationKind::Succeeded => RunOutcome::Succeeded,
+            // A later success says nothing about this run, which may never have started.
+            NotificationKind::Recovered if Some(key.at) != self.history().succeeded_through() => RunOutcome::Unknown,
             _ if Some(key.at) <= self.history().succeeded_through() => RunOutcome::Succeeded,
             _ => RunOutcome::Waiting,
         };

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use super::{CronJobRecord, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, job_queue, text};
 use crate::diagnosis::{JobFindings, PodStage};
 use crate::model::{
-    Diagnosis, FinishedRun, History, JobObject, JobResult, JobState, Reason, RunKey, SkippedRuns, WallTime, job_name,
-    seconds_between, unix_minutes,
+    Diagnosis, FinishedRun, History, JobObject, JobResult, JobState, Reason, Removal, RunKey, SkippedRuns, WallTime,
+    job_name, seconds_between, unix_minutes,
 };
 use crate::plan::RunId;
 
@@ -88,7 +88,17 @@ fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
 
 /// The scheduled time of `job`, or `None` if it does not belong to a scheduled run.
 pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobObject) -> Option<WallTime> {
-    job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name))
+    let at = job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name))?;
+    (!is_created_again(cronjob.history.get(), at, job)).then_some(at)
+}
+
+/// Whether the run that was scheduled `at` had ended before `job` was created under the name of its Job.
+pub(super) fn is_created_again(history: &History, at: WallTime, job: &JobObject) -> bool {
+    let mut entries =
+        history.finished().chain(&history.last_failure).filter(|run| run.request.is_none() && run.at == at);
+    let is_recorded_as_manual =
+        || history.finished().any(|run| run.job.as_ref() == Some(&job.key.name) && Some(run.at) == job.creation_time);
+    entries.any(|run| run.end().is_some_and(|end| Some(end) < job.creation_time)) || is_recorded_as_manual()
 }
 
 /// The request id of the run of `job`, which a scheduled run does not have, and the time of that run.
@@ -126,8 +136,10 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
         _ => (best_cause(stored_cause, live_cause), None),
     };
     let (mut reason, mut state) = state_of(job, evidence).unzip();
-    if cause.is_none() && job_queue::is_shown_as_queued(cronjob, job, evidence, now) {
-        (reason, state) = (Some("Queued".to_owned()), Some(job_queue::MESSAGE.to_owned()));
+    if cause.is_none()
+        && let Some(message) = job_queue::queue_message(cronjob, job, evidence, now)
+    {
+        (reason, state) = (Some("Queued".to_owned()), Some(message.to_owned()));
     }
     let description = match &cause {
         Some(cause) => Some(cause.to_string()),
@@ -228,6 +240,7 @@ fn state_of(job: &JobObject, evidence: &Evidence) -> Option<(String, String)> {
         }
         (_, Some(pod)) => match &pod.running {
             Some((container, _)) => ("Started", format!("Container {container} is running")),
+            None if pod.awaits_scheduler => (NOT_READY, "No scheduler has handled its Pod".to_owned()),
             None => (NOT_READY, "Its Pod is starting".to_owned()),
         },
         (JobState::NotReady, None) => (NOT_READY, "None of the Job's Pods is ready".to_owned()),
@@ -267,8 +280,11 @@ fn of_entry(snapshot: &CronJobSnapshot, run: &FinishedRun) -> Run {
         JobResult::Failed => Some("The Job failed; the run history does not store why"),
         JobResult::Replaced => Some("concurrencyPolicy Replace deleted the unfinished Job for a newer run"),
         JobResult::TimedOut => Some("The Job exceeded max-duration and was deleted"),
-        JobResult::Unknown if run.was_stuck => Some("The Job was stuck, and was deleted"),
-        JobResult::Unknown => Some("The Job was deleted before its result was recorded"),
+        JobResult::Unknown => Some(match run.removal {
+            Removal::Stuck => "The Job was stuck, and was deleted",
+            Removal::Failed => "The Job was deleted before it finished, after a failed attempt or twice in a row",
+            Removal::Unfinished | Removal::Unseen => "The Job was deleted before its result was recorded",
+        }),
     };
     // What a successful run stores as its cause is a failure that it survived.
     let (cause, survived_failure) = match run.result {
@@ -277,8 +293,11 @@ fn of_entry(snapshot: &CronJobSnapshot, run: &FinishedRun) -> Run {
     };
     let message =
         text::sentences([result.map(str::to_owned), cause.map(ToString::to_string), survived_failure.map(despite)]);
-    let reason =
-        if run.was_stuck { Some(Run::DELETED_STUCK) } else { cause.and_then(|cause| cause.job_reason.as_deref()) };
+    let reason = match run.removal {
+        Removal::Stuck => Some(Run::DELETED_STUCK),
+        Removal::Failed => Some("DeletedUnfinished"),
+        Removal::Unfinished | Removal::Unseen => cause.and_then(|cause| cause.job_reason.as_deref()),
+    };
     Run {
         job: Some(job),
         request: run.request.clone(),

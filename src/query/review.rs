@@ -161,6 +161,9 @@ impl Analysis<'_> {
         if cronjob.controller == Controller::Other {
             return true;
         }
+        if job.scheduled_time.is_some_and(|at| recorded::is_created_again(self.history(), at, job)) {
+            return true;
+        }
         if job.scheduled_time.is_some() || recorded::scheduled_time(cronjob, job).is_some() {
             return false;
         }

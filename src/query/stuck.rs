@@ -72,8 +72,12 @@ impl Analysis<'_> {
             ));
         }
         let age = text::duration((self.now - run.created()).num_seconds());
+        let usual = self.facts(None).longest_success();
+        let usual = usual
+            .map(|usual| format!("; recent runs took {}", text::duration(usual.num_seconds())))
+            .unwrap_or_default();
         let delete = suggest_kubectl(
-            format!("Job {name} has been active for {age}. If its run is no longer needed"),
+            format!("Job {name} has been active for {age}{usual}. If its run is no longer needed"),
             self.kubectl("delete job", name),
         );
         advice.push(self.for_aborted_job(run).unwrap_or(delete));

@@ -82,6 +82,7 @@ impl Analysis<'_> {
             runs: &self.recorded,
             unrecorded,
             active: active.collect(),
+            queue_moved: unrecorded.and_then(|run| self.queue_moved(run)),
             succeeded: self.history().succeeded_with(jobs()),
             is_ours: snapshot.cronjob.controller == Controller::Ours,
             is_observed: snapshot.is_observed(),

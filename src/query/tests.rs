@@ -150,7 +150,7 @@ fn health_follows_from_the_newest_runs_and_the_configuration() {
         (forbid(), "08:30", Health::Healthy),
         (forbid(), "09:30", Health::Blocked),
         (forbid().spec("startingDeadlineSeconds", 60), "09:30", Health::Blocked),
-        (Case::built_in(), "08:30", Health::Unknown),
+        (Case::built_in(), "08:30", Health::Failing),
         (Case::ours().annotated("pause-until", "2027-01-01"), "12:30", Health::Paused),
         (Case::ours().annotated("exclude", "Mon"), "12:30", Health::Healthy),
         (Case::ours().annotated("jitter", "soon"), "08:30", Health::Invalid),

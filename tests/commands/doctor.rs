@@ -117,3 +117,28 @@ async fn a_hanging_webhook_is_reported_once_and_gets_no_more_dry_runs() {
     assert!(matches!(warnings[..], [line] if line.contains("admission in namespace bulk")), "{findings}");
     assert!((1..=4).contains(&cluster.sandbox.faults().hits()), "{findings}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upstream_that_its_owner_leaves_without_a_history_is_named() {
+    let cluster = Cluster::start().await;
+    let owner = json!({"apiVersion": "example.com/v1", "kind": "Backup", "name": "b", "uid": "u", "controller": true});
+    for (upstream, labels) in [("owned", json!({})), ("labelled", json!({"cronjob-controller.dev/observed": "true"}))] {
+        cluster.add("bulk", upstream, json!({"metadata": {"ownerReferences": [owner], "labels": labels}})).await;
+        let metadata = json!({
+            "labels": {"cronjob-controller.dev/managed": "true"}, "annotations": {"cronjob-controller.dev/after": upstream},
+        });
+        let adopted = json!({"metadata": metadata, "spec": {"startingDeadlineSeconds": 0}});
+        cluster.add("bulk", &format!("after-{upstream}"), adopted).await;
+    }
+    let findings = output(&cluster, &["doctor"]);
+    assert!(
+        findings.contains("bulk/owned, which has an owner") && !findings.contains("bulk/labelled, which"),
+        "{findings}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_installation_is_one_finding() {
+    let findings = output(&Cluster::start().await, &["doctor"]);
+    assert!(findings.contains("cronjob-controller is not installed") && !findings.contains("permission"), "{findings}");
+}

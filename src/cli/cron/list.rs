@@ -173,7 +173,7 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("RUNS", within, &|row| optional(row.runs_within.map(runs))),
         ("TIMEZONE", wide, &|row| plain(&row.summary.time_zone)),
         ("ACTIVE", wide, &|row| plain(row.summary.active)),
-        ("LAST SUCCESS", wide, &|row| relative(row.summary.last_successful_time)),
+        ("LAST SUCCESS", wide || unhealthy, &|row| relative(row.summary.last_successful_time)),
         ("CONTROLLER", wide, &|row| {
             plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))
         }),

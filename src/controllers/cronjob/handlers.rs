@@ -43,6 +43,9 @@ impl WatchHandler {
                 if self.shared.options.diagnose && self.shared.role(&new) != Role::Ignores {
                     self.shared.monitoring.pods.prepare();
                 }
+                if self.shared.role(&new) != Role::Runs && old.as_ref().is_some_and(|old| old.status != new.status) {
+                    self.shared.monitoring.pods.queues.add_upkeep(settings.flavor, clock.wall());
+                }
                 let edit = old.and_then(|old| {
                     if is_leader() {
                         reporter.report_events(&new, &on_cronjob_updated(*settings, &old, &new, clock.wall()).events);
@@ -80,6 +83,9 @@ impl WatchHandler {
             // An unreadable Job was reported as deleted. Its name still keeps its run from starting twice.
             Change::Synced | Change::Unreadable { .. } => {}
             Change::Applied { old, new, initial } => {
+                if old.as_ref().is_none_or(|old| old.start_time != new.start_time) {
+                    self.shared.monitoring.pods.queues.add_job(settings.flavor, &new);
+                }
                 let reaction = match old {
                     None => {
                         if !initial {
@@ -104,8 +110,11 @@ impl WatchHandler {
 
     /// Enqueues the CronJob that owns `job`, because the Job's Pods or events may have changed its diagnosis.
     pub(super) fn on_findings(&self, job: &ObjectKey) {
-        let owner = self.shared.jobs.store.get(job).and_then(|job| self.shared.owner(&job));
-        if let Some(owner) = owner.filter(|owner| self.shared.role(owner) != Role::Ignores) {
+        let Some(job) = self.shared.jobs.store.get(job) else { return };
+        if let Some(owner) = self.shared.owner(&job).filter(|owner| self.shared.role(owner) != Role::Ignores) {
+            if !self.queue.is_standing_by() {
+                self.shared.request_namespace(&owner, &job);
+            }
             self.queue.send(owner.key.clone(), Message::Changed(Wake::Listed));
         }
     }

@@ -62,6 +62,13 @@ pub(crate) fn best_line(text: &str, bytes: usize) -> Option<String> {
     Some(shortened(lines[best].text.trim(), bytes))
 }
 
+/// Like [`best_line`], but only if that line reports a problem.
+pub(crate) fn error_line(text: &str, bytes: usize) -> Option<String> {
+    let lines = rank::ranked(&non_empty_lines(text));
+    let best = &lines[*best_first(&lines).first()?];
+    (best.points >= NOTABLE).then(|| shortened(best.text.trim(), bytes))
+}
+
 fn non_empty_lines(text: &str) -> Vec<&str> {
     text.lines().filter(|line| !line.trim().is_empty()).collect()
 }

@@ -27,7 +27,9 @@ impl History {
         for old in self.finished_mut().filter(|old| old.is_same(run)) {
             old.cause = run.cause.clone();
             old.start_s = old.start_s.or(run.start_s);
-            old.was_stuck |= run.was_stuck && old.result == JobResult::Unknown;
+            if old.result == JobResult::Unknown {
+                old.removal = old.removal.max(run.removal);
+            }
         }
     }
 

@@ -57,19 +57,25 @@ async fn a_cloudevent_has_the_required_attributes() {
     assert_eq!(attempt.json(), expected);
 }
 
+/// Submits a failure of which only the exit code is known, so that it shares its cause with no other.
+fn send_exit(rig: &Rig, cronjob: &str) {
+    let (cause, message) = (Some("Error".to_owned()), Some("container main exited with code 1".to_owned()));
+    rig.submit(Notification { cause, message, ..rig.event(cronjob, 1, Failed) });
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_thousand_failures_in_a_minute_give_a_few_digests() {
     let rig = Rig::new(receivers(&["slack"]));
     for index in 0..1000 {
-        rig.send(&format!("team-{}/job-{index}", index % 50), 1, Failed);
+        send_exit(&rig, &format!("team-{}/job-{index}", index % 50));
         tokio::time::sleep(Duration::from_millis(59)).await;
     }
     rig.send("quiet/report", 1, Stuck);
     sleep_secs(600).await;
     let messages = messages(&rig);
-    let first = "CronJob `team-0/job-0` *failed*: `OOMKilled`\n\
+    let first = "CronJob `team-0/job-0` *failed*: `Error`\n\
         Scheduled time: 2026-03-01T02:00:00Z. Outcome: Failed. Failures in a row: 1.\n\
-        `container main ran out of memory`\nNext: `kubectl cron logs job-0 -n team-0`";
+        `container main exited with code 1`\nNext: `kubectl cron logs job-0 -n team-0`";
     assert_eq!((messages.len(), messages[0].as_str(), rig.attempts()[0].at_ms), (4, first, 0));
     let covered = |text: &String| text[1..].split_once(' ').unwrap().0.parse::<usize>().unwrap();
     assert_eq!(messages[1..].iter().map(covered).sum::<usize>(), 1000);
@@ -80,16 +86,16 @@ async fn a_thousand_failures_in_a_minute_give_a_few_digests() {
 #[tokio::test(start_paused = true)]
 async fn a_small_backlog_is_listed_in_full_and_a_storm_does_not_hide_another_namespace() {
     let rig = Rig::new(receivers(&["slack"]));
-    (0..25).for_each(|index| _ = rig.send(&format!("shop/job-{index}"), 1, Failed));
+    (0..25).for_each(|index| send_exit(&rig, &format!("shop/job-{index}")));
     sleep_secs(600).await;
     let all = messages(&rig).concat();
     assert!((0..25).all(|index| all.contains(&format!("`shop/job-{index}` *failed*"))), "{all}");
 
-    (0..500).for_each(|index| _ = rig.send(&format!("busy/job-{index}"), 1, Failed));
+    (0..500).for_each(|index| send_exit(&rig, &format!("busy/job-{index}")));
     rig.send("quiet/report", 1, Stuck);
     sleep_secs(600).await;
     let last = messages(&rig).pop().unwrap();
-    assert!(last.contains("`quiet/report` *is stuck*") && last.contains(" failed in `busy`: `OOMKilled`"), "{last}");
+    assert!(last.contains("`quiet/report` *is stuck*") && last.contains(" failed in `busy`: `Error`"), "{last}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,6 +7,7 @@ mod alerts;
 mod configuration;
 mod formats;
 mod loopback;
+mod outbreaks;
 mod outdated;
 mod queues;
 mod real_alertmanager;
@@ -166,10 +167,12 @@ impl Rig {
                 ended: None,
             }),
             blocker: None,
+            is_about_run: true,
             is_pending: false,
             shares_output: false,
             is_follow_up: false,
             is_deletion: false,
+            last_success: None,
             outcome: if problem { "Failed" } else { "Succeeded" }.to_owned(),
             cause: problem.then(|| "OOMKilled".to_owned()),
             message: problem.then(|| "container main ran out of memory".to_owned()),

@@ -164,7 +164,7 @@ fn a_job_in_our_job_controllers_queue_is_waiting_and_any_other_without_a_pod_is_
     let Explanation { run, advice, .. } = ours.explain("09:30", "09:00");
     assert!(matches!(&advice[..], [only] if only.text.starts_with("Wait for its turn")), "{advice:?}");
     let run = run.unwrap();
-    assert_eq!((run.reason.as_deref(), run.message.as_deref()), (Some("Queued"), Some(job_queue::MESSAGE)));
+    assert_eq!((run.reason.as_deref(), run.message.as_deref()), (Some("Queued"), Some(job_queue::FOR_TURN)));
     assert_eq!(health(&ours, "09:30", None), Health::Waiting);
     assert_eq!(health(&ours, "09:30", Some(&["09:00"])), Health::Waiting);
     assert_eq!(health(&ours, "10:00", Some(&["09:00"])), Health::Blocked);

@@ -72,25 +72,19 @@ fn a_receiver_that_no_cronjob_reaches_is_named() {
 }
 
 #[test]
-fn a_missing_heartbeat_a_rejecting_receiver_and_an_upstream_without_a_history_are_named() {
+fn a_missing_heartbeat_and_a_rejecting_receiver_are_named() {
     let mut adopted = cronjob(Some("etl"), "audit");
     adopted["metadata"]["labels"] = json!({"cronjob-controller.dev/managed": "true"});
-    adopted["metadata"]["annotations"]["cronjob-controller.dev/after"] = "owned".into();
     adopted["spec"]["startingDeadlineSeconds"] = 0.into();
-    let mut owned = cronjob(Some("etl"), "audit");
-    owned["metadata"]["name"] = "owned".into();
-    owned["metadata"]["ownerReferences"] =
-        json!([{"apiVersion": "example.com/v1", "kind": "Backup", "name": "b", "uid": "u", "controller": true}]);
     let event = json!({
         "apiVersion": "v1", "kind": "Event", "metadata": {"name": "task.1", "namespace": "shop"},
         "involvedObject": {"kind": "CronJob", "namespace": "shop", "name": "task"},
         "type": "Warning", "reason": "NotificationRejected", "message": "The receiver team rejected a notification",
     });
     let config = |more: &str| json!({"cronjob-controller.dev/config": format!("{HEAD}{RECEIVERS}{more}")});
-    let warnings = ["there is no heartbeat", "team rejected a notification", "etl/owned, which has an owner"];
-    doctor_with(&[adopted.clone(), owned.clone(), event], &config(""), &["run"], "", 1, &warnings);
+    let warnings = ["there is no heartbeat", "team rejected a notification"];
+    doctor_with(&[adopted.clone(), event], &config(""), &["run"], "", 1, &warnings);
 
-    owned["metadata"]["labels"] = json!({"cronjob-controller.dev/observed": "true"});
-    let output = doctor_with(&[adopted, owned], &config("  heartbeat: {urlFile: a}\n"), &["run"], "", 1, &[]);
+    let output = doctor_with(&[adopted], &config("  heartbeat: {urlFile: a}\n"), &["run"], "", 1, &[]);
     assert!(warnings.iter().all(|warning| !output.contains(warning)), "{output}");
 }

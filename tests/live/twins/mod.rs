@@ -6,6 +6,7 @@
 mod adopted;
 mod conflicts;
 mod kind;
+mod midnight;
 mod observed;
 mod pods;
 mod queues;

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::Router;
@@ -43,6 +43,15 @@ impl Server {
             "ok"
         };
         Self::start(Router::new().fallback(accept), count).await
+    }
+
+    /// Accepts every notification, and adds its body to `bodies`.
+    pub(super) async fn recorder(bodies: Arc<Mutex<Vec<Value>>>) -> Self {
+        let accept = move |body: String| async move {
+            bodies.lock().unwrap().push(body.parse().unwrap());
+            "ok"
+        };
+        Self::start(Router::new().fallback(accept), Arc::default()).await
     }
 
     /// Forwards to the API server of `client`. It holds and counts each GET of one CronJob or Job, and each write of

@@ -66,11 +66,7 @@ impl Receivers {
                 let [kind, outcome] = ["kind", "outcome"].map(|field| event["data"][field].as_str().unwrap());
                 vec![format!("event {} {kind}/{outcome}", event["subject"].as_str().unwrap())]
             }
-            _ => Vec::from_iter(json()["text"].as_str().unwrap().lines().filter_map(|line| {
-                let (cronjob, rest) = line.split_once("CronJob `")?.1.split_once("` *")?;
-                let (predicate, _) = rest.split_once('*')?;
-                Some(format!("chat {cronjob} {}", predicate.trim_start_matches("is ").trim_start_matches("was ")))
-            })),
+            _ => chat_words(json()["text"].as_str().unwrap()),
         }
     }
 
@@ -92,4 +88,29 @@ impl Receivers {
             Ok(Response::new(200, ""))
         }
     }
+}
+
+/// What a post in Slack says about each CronJob that it names.
+fn chat_words(post: &str) -> Vec<String> {
+    let word = |predicate: &str| predicate.split(' ').find(|it| !["is", "are", "was"].contains(it)).unwrap().to_owned();
+    let names = |list: &str| Vec::from_iter(list.split('`').skip(1).step_by(2).map(str::to_owned));
+    let (mut said, mut shared) = (Vec::new(), String::new());
+    for line in post.lines() {
+        let (cronjobs, word) = if let Some(list) = line.strip_prefix("Latest: ") {
+            (names(list), shared.clone())
+        } else if let Some(list) = line.strip_prefix("Latest recoveries: ") {
+            (names(list), "recovered".to_owned())
+        } else if let Some((cronjob, rest)) = line.split_once("CronJob `").and_then(|it| it.1.split_once("` *")) {
+            (vec![cronjob.to_owned()], word(rest.split_once('*').unwrap().0))
+        } else {
+            if let Some((heading, _)) = line.strip_prefix('*').and_then(|line| line.split_once('*'))
+                && let Some(predicate) = heading.splitn(3, ' ').nth(2)
+            {
+                shared = word(predicate);
+            }
+            continue;
+        };
+        said.extend(cronjobs.iter().map(|cronjob| format!("chat {cronjob} {word}")));
+    }
+    said
 }

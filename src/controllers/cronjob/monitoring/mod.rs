@@ -6,6 +6,7 @@
 
 mod admission;
 mod logs;
+mod namespaces;
 mod notifications;
 mod outages;
 mod pods;
@@ -18,6 +19,7 @@ use dashmap::DashMap;
 use tokio::time::Instant;
 
 pub(in crate::controllers) use self::logs::LogRate;
+use self::namespaces::Namespaces;
 pub(super) use self::notifications::Notified;
 use self::pods::Pods;
 use self::reads::Read;
@@ -37,6 +39,7 @@ pub(super) struct Monitoring {
     pub(super) pods: Pods,
     read_limit: Arc<ReadLimit>,
     log_rate: LogRate,
+    namespaces: Namespaces,
     /// The CronJobs for which the events of PodGroups are being read, and until when their notifications wait for that.
     awaited_admissions: DashMap<ObjectKey, Instant>,
     /// When this replica last became the leader after a long time in which there was no leader.
@@ -53,9 +56,10 @@ struct Queues {
 impl Monitoring {
     pub(super) fn new(deps: &Deps, flavor: Flavor) -> Self {
         Self {
-            pods: Pods::new(&deps.caches, flavor),
+            pods: Pods::new(&deps.caches, flavor, deps.queues.clone()),
             read_limit: deps.read_limit.clone(),
             log_rate: deps.log_rate.clone(),
+            namespaces: Namespaces::new(),
             awaited_admissions: DashMap::new(),
             slow_failover: Mutex::default(),
             queues: OnceLock::new(),

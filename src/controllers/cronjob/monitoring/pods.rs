@@ -13,6 +13,7 @@ use crate::cache::{Cache, CacheView, CachedPod, Caches};
 use crate::clock::Clock;
 use crate::cluster::Change;
 use crate::diagnosis::{FormerPods, PodAttempt, PodStage, StoredEvent};
+use crate::health::{Queues, Stage};
 use crate::model::{Flavor, JobObject, ObjectKey, Uid, WallTime};
 use crate::query::Evidence;
 use crate::util::lock::Mutex;
@@ -30,6 +31,8 @@ pub(in crate::controllers::cronjob) struct Pods {
     current: CacheView<CachedPod, PodAttempt>,
     remembered: Arc<Mutex<Lru<Uid, Remembered>>>,
     events: Cache<StoredEvent>,
+    /// Shared by the controllers of all APIs and namespaces.
+    pub(in crate::controllers::cronjob) queues: Arc<Queues>,
 }
 
 /// What the caches no longer show about a Job.
@@ -44,9 +47,9 @@ struct Remembered {
 }
 
 impl Pods {
-    pub(super) fn new(caches: &Caches, flavor: Flavor) -> Self {
+    pub(super) fn new(caches: &Caches, flavor: Flavor, queues: Arc<Queues>) -> Self {
         let remembered = Arc::new(Mutex::new(Lru::new(REMEMBERED_JOBS)));
-        Self { current: caches.attempts(flavor), remembered, events: caches.events.clone() }
+        Self { current: caches.attempts(flavor), remembered, events: caches.events.clone(), queues }
     }
 
     /// Starts the watches.
@@ -71,7 +74,7 @@ impl Pods {
         cronjob: Option<&Uid>,
         jobs: impl IntoIterator<Item = &'a JobObject>,
     ) -> Evidence {
-        let mut evidence = Evidence::default();
+        let mut evidence = Evidence::with_queues(self.queues.clone());
         let mut events = cronjob.map(|uid| self.events.children(uid)).unwrap_or_default();
         for job in jobs {
             // The cache is read first, because a Pod moves from there to `remembered`, and must not be missed.
@@ -91,6 +94,12 @@ impl Pods {
     /// Whether `job` has a Warning event or has had a Pod with a problem. This is much cheaper than a diagnosis.
     pub(super) fn may_hold_up(&self, job: &Uid) -> bool {
         self.has_events(job) || self.remembered().get(job).is_some_and(|remembered| remembered.had_problem)
+    }
+
+    /// Whether a Pod of `job` was deleted before it had succeeded.
+    pub(super) fn has_deleted_pod(&self, job: &Uid) -> bool {
+        let pods = self.remembered().get(job).map(|remembered| remembered.pods.clone().with(Vec::new()));
+        pods.iter().flatten().any(|pod| pod.is_deleting() && !pod.has_succeeded())
     }
 
     fn has_events(&self, object: &Uid) -> bool {
@@ -142,6 +151,12 @@ impl Pods {
         };
         let is_gone = old.as_ref().is_some_and(|old| Arc::ptr_eq(old, &new));
         self.note_problems(&new, is_gone);
+        if let Some(created) = new.created
+            && !new.awaits_scheduler
+            && old.as_ref().is_some_and(|old| old.awaits_scheduler)
+        {
+            self.queues.add_step(Stage::Scheduler, created, clock.wall());
+        }
         if new.has_succeeded() {
             // Ignore the deletion of a Pod that succeeded earlier. Its Job may already be forgotten.
             let is_new = old.is_some() || !new.is_deleting();

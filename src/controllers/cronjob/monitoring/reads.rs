@@ -28,6 +28,8 @@ pub(in crate::controllers::cronjob) enum Read {
     Admissions(Vec<Arc<JobObject>>),
     /// The log of a failed container.
     Log(Weak<LogRead>),
+    /// Whether the CronJob's namespace is being deleted.
+    Namespace,
 }
 
 /// The requested reads for one CronJob: the latest confirmation, the latest admissions, and every log.
@@ -36,6 +38,7 @@ pub(in crate::controllers::cronjob) struct RequestedReads {
     confirmation: Weak<Confirmation>,
     admissions: Vec<Arc<JobObject>>,
     logs: Vec<Weak<LogRead>>,
+    namespace: bool,
 }
 
 impl Reads {
@@ -78,6 +81,7 @@ impl Reconciler for Reads {
         match read {
             Read::Confirmation(confirmation) => requested.confirmation = confirmation,
             Read::Admissions(jobs) => requested.admissions = jobs,
+            Read::Namespace => requested.namespace = true,
             Read::Log(read) => {
                 requested.logs.retain(|read| read.upgrade().is_some_and(|read| !read.is_done()));
                 requested.logs.push(read);
@@ -97,6 +101,10 @@ impl Reconciler for Reads {
     fn new_state(&self, _key: &ObjectKey) {}
 
     async fn step(&self, key: &ObjectKey, _state: &mut (), requested: RequestedReads, context: &StepContext) -> Next {
+        // The confirmation lets the notifications go, so this comes first.
+        if requested.namespace {
+            self.0.read_namespace(&key.namespace).await;
+        }
         let admissions = self.0.read_admissions(key, &requested.admissions);
         let logs = async {
             self.0.read_logs(key, &requested.logs).await;

@@ -71,10 +71,17 @@ async fn a_run_that_is_lost_to_an_outage_is_missed_although_late_runs_are_skippe
 async fn a_run_that_only_overruns_is_described_so() {
     for (mode, api) in every_setting() {
         let scene = Scene::new(mode, api, api.cronjob(MINUTELY, "200s", json!({"concurrencyPolicy": "Forbid"}))).await;
-        scene.expect("08:02:30", "Blocked").await;
-        let events = scene.bodies("cloudevents");
-        let stuck = events.iter().find(|event| event["data"]["kind"] == "stuck").unwrap();
-        assert!(stuck["data"]["message"].as_str().unwrap().contains("overruns the interval"), "{stuck}");
+        // Only the success of the first run shows that runs need that long.
+        for (time, overruns) in [("08:02:30", false), ("08:05:30", true)] {
+            scene.expect(time, "Blocked").await;
+            let events = scene.bodies("cloudevents");
+            let stuck = events.iter().rfind(|event| event["data"]["kind"] == "stuck").unwrap();
+            assert_eq!(
+                stuck["data"]["message"].as_str().unwrap().contains("overruns the interval"),
+                overruns,
+                "{stuck}"
+            );
+        }
         scene.end().await;
     }
 }

@@ -51,7 +51,8 @@ async fn a_rollback_to_the_observer_is_announced_with_its_repair() {
         scene.until("08:03:40").await;
         assert_eq!((scene.chat(), scene.alerts()), (vec!["is stuck".into()], vec!["CronJobUnhealthy".into()]));
         scene.assert_told("only observes");
-        scene.assert_told("Next: `kubectl cron release c -n default");
+        scene.assert_told("Next: `kubectl cron release --without-policies --hand-back-jobs c -n default");
+        assert!(!json!(scene.bodies("slack")).to_string().contains("Outcome"));
 
         // A restart neither ends nor repeats it, and `succeed-within` goes on counting.
         scene.switch_to("08:04:30", CronJobScope::None).await;
@@ -169,5 +170,22 @@ async fn no_run_starts_during_a_hand_back_and_an_abandoned_one_is_announced() {
     scene.expect("08:03:00", "Invalid").await;
     assert_eq!(scene.world.created("batch"), 0);
     scene.assert_told("release --hand-back-jobs has begun");
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_lapse_claims_no_success_for_a_run_that_never_started() {
+    let mut scene = Scene::managed(BATCH, adopted(BATCH.cronjob(MINUTELY, "5s", json!({})))).await;
+    scene.world.run_options.observe = Observe::All;
+    scene.switch_to("08:01:30", CronJobScope::None).await;
+    scene.release("08:04:40").await;
+    scene.until("08:06:30").await;
+    assert_eq!(scene.chat(), ["is stuck", "recovered"]);
+    let started = scene.world.job_names(BATCH.jobs(), "c").await;
+    for data in scene.bodies("cloudevents").iter().map(|event| &event["data"]).filter(|it| it["kind"] == "recovered") {
+        let job = crate::controller::world::run_of("c", data["scheduledTime"].as_str().unwrap());
+        assert!(started.contains(&job) || data["outcome"] == "Unknown", "{data}");
+    }
+    assert!(!json!(scene.bodies("slack")).to_string().contains("Outcome: Waiting"));
     scene.end().await;
 }

@@ -2,6 +2,7 @@
 
 mod behind;
 mod causes;
+mod classics;
 mod clocks;
 mod delivery;
 mod evidence;
@@ -15,6 +16,7 @@ mod lapses;
 mod late_logs;
 mod logs;
 mod masking;
+mod queues;
 mod receivers;
 mod rejections;
 mod rewrites;
@@ -295,6 +297,13 @@ impl Scene {
         self.world.sandbox.heal();
         self.run_by_hand("z-control", "hang").await;
         self.world.pass(Duration::from_secs(5)).await;
+        self.fail_newest_job().await;
+        self.world.pass(Duration::from_secs(660)).await;
+        let is_control = |event: &Value| event["data"]["job"] == "z-control" && event["data"]["kind"] == "failed";
+        assert!(self.bodies("cloudevents").iter().any(is_control), "the control raised no alarm");
+    }
+
+    async fn fail_newest_job(&self) {
         if self.api.group == BATCH.group {
             self.set_job_status(json!({"active": 0, "ready": 0})).await;
             let now = self.world.clock.wall().format("%FT%TZ").to_string();
@@ -307,9 +316,6 @@ impl Scene {
             let now = self.world.clock.wall().format("%FT%TZ").to_string();
             self.set_job_status(json!({"state": {"phase": "Failed", "lastTransitionTime": now}})).await;
         }
-        self.world.pass(Duration::from_secs(660)).await;
-        let is_control = |event: &Value| event["data"]["job"] == "z-control" && event["data"]["kind"] == "failed";
-        assert!(self.bodies("cloudevents").iter().any(is_control), "the control raised no alarm");
     }
 
     async fn end(self) {

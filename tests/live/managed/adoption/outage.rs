@@ -97,7 +97,10 @@ async fn outage_spares_jobs() {
     }
     assert!(!plane.cron(0, "list -n built-in").contains("leader"));
     let explained = plane.cron(0, "explain task -n forbid");
-    assert!(explained.contains("is down, with no leader since") && !explained.contains("Forbid"), "{explained}");
+    assert!(
+        explained.contains("is down or only observes, with no leader since") && !explained.contains("Forbid"),
+        "{explained}"
+    );
     assert_has(&plane.cron(0, "list -n idle --lease=a/gone"), "warning: No Lease of cronjob-controller was found");
     dashboard_shows(&plane, "<b>No leader since").await;
 

@@ -1,7 +1,12 @@
 //! The `slack` receiver type: messages for Slack's incoming webhooks.
 //!
-//! One message, a *digest*, covers all queued notifications that fit into it. Text from users is always put into code
-//! spans or blocks, so that it cannot mention anyone or add links.
+//! One message, a *digest*, covers all queued notifications that are due and fit into it. Those with the same cause
+//! share an entry. Text from users is always put into code spans or blocks, so that it cannot mention anyone or add
+//! links.
+
+mod cause;
+mod outbreaks;
+mod report;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -12,6 +17,7 @@ use chrono::TimeDelta;
 use serde_json::json;
 use tokio::time::Instant;
 
+pub(super) use self::outbreaks::{Entry, Outbreaks};
 use super::protocol::{Batch, Pacing, Protocol, incident_changes, is_incident_change};
 use super::queue::MAX_BACKOFF;
 use super::state::Outbox;
@@ -34,7 +40,7 @@ const MAX_OUTPUT_BYTES: usize = 600;
 const MAX_SHARED_OUTPUT_BYTES: usize = 300;
 /// The limit for the summary of the notifications that did not fit.
 const MAX_COUNTS_BYTES: usize = 350;
-/// If at most this many notifications do not fit, they wait for the next message. If there are more, the message only
+/// If at most this many entries do not fit, they wait for the next message. If there are more, the message only
 /// summarizes them.
 const MAX_POSTPONED: usize = 20;
 
@@ -44,16 +50,17 @@ const DELETION: &str =
 pub(super) struct Slack;
 
 impl Protocol for Slack {
-    /// Merges everything that is queued into one digest, except for incident changes that later ones have replaced.
-    fn next_batches(&self, outbox: &mut Outbox, _now: Instant, wall: WallTime) -> Vec<Batch> {
-        if outbox.queue.len() == 0 {
+    /// Merges everything that is due into one digest, except for incident changes that later ones have replaced.
+    fn next_batches(&self, outbox: &mut Outbox, now: Instant, wall: WallTime) -> Vec<Batch> {
+        if outbox.outbreaks.next_plan(outbox.queue.len()).is_some_and(|at| now < at) {
             return Vec::new();
         }
         let merged = outbox.queue.merge_follow_ups();
         outbox.withdraw(&merged);
         let outdated = outbox.queue.all_outdated(|old: &Notification, later| is_outdated(old, later, wall));
         outbox.withdraw(&outdated);
-        vec![Batch::Digest { notifications: outbox.queue.all(), encode: digest }]
+        let entries = outbox.outbreaks.plan(outbox.queue.all(), now);
+        if entries.is_empty() { Vec::new() } else { vec![Batch::Digest { entries, encode: digest }] }
     }
 
     fn test_request(&self, sample: Notification, context: MessageContext) -> Request {
@@ -72,7 +79,14 @@ impl Protocol for Slack {
         Recipient { runs, changes: incident_changes(subscribed), ..Recipient::of_nothing(name) }
     }
 
-    fn should_queue(&self, outbox: &mut Outbox, notification: &Notification, _recipient: &Recipient) -> bool {
+    fn should_queue(
+        &self,
+        outbox: &mut Outbox,
+        notification: &Notification,
+        recipient: &Recipient,
+        now: Instant,
+    ) -> bool {
+        outbox.outbreaks.add(notification, recipient, now);
         !outbox.skips.repeats(notification)
     }
 
@@ -98,26 +112,31 @@ fn is_outdated(notification: &Notification, later: Kinds, now: WallTime) -> bool
     later.iter().any(|new| !new.is_routine() && replaces(new))
 }
 
-/// Builds one message. Also returns how many notifications from the start of `waiting` it covers.
-fn digest(waiting: &[Arc<Notification>], context: MessageContext) -> (Request, usize) {
-    let outputs = waiting.iter().filter(|notification| notification.termination_message.is_some()).count();
+/// Builds one message. Also returns how many entries from the start of `waiting` it covers.
+fn digest(waiting: &[Entry], context: MessageContext) -> (Request, usize) {
+    let has_output = |it: &&Entry| it.report.is_some() || it.notifications[0].termination_message.is_some();
+    let outputs = waiting.iter().filter(has_output).count();
     let output_bytes = if outputs > 1 { MAX_SHARED_OUTPUT_BYTES } else { MAX_OUTPUT_BYTES };
     let (mut parts, mut bytes) = (Vec::new(), 0);
-    for notification in waiting {
-        let entry = entry(notification, context, output_bytes);
-        bytes += entry.len() + 2;
+    for Entry { notifications, report } in waiting {
+        let part = match report {
+            Some(report) => report::entry(report),
+            None => entry(&notifications[0], context, output_bytes),
+        };
+        bytes += part.len() + 2;
         if bytes > MAX_DETAIL_BYTES && !parts.is_empty() {
             break;
         }
-        parts.push(entry);
+        parts.push(part);
     }
     let rest = &waiting[parts.len()..];
     let covered = if rest.len() > MAX_POSTPONED { waiting.len() } else { parts.len() };
     if covered > parts.len() {
-        parts.push(overflow_summary(rest));
+        parts.push(overflow_summary(&Vec::from_iter(rest.iter().flat_map(|it| it.notifications.iter().cloned()))));
     }
     if covered > 1 {
-        parts.insert(0, format!("*{covered} notifications*"));
+        let notifications: usize = waiting[..covered].iter().map(|it| it.notifications.len()).sum();
+        parts.insert(0, format!("*{notifications} notifications*"));
     }
     (request(&parts.join("\n\n"), context), covered)
 }
@@ -139,11 +158,13 @@ fn entry(notification: &Notification, context: MessageContext, output_bytes: usi
     let cause = cause.as_ref().map(|cause| format!(": {}", code_span(cause, 100))).unwrap_or_default();
     let failures =
         text::failures(notification).map(|count| format!(" Failures in a row: {count}.")).unwrap_or_default();
+    let success = text::last_success(notification).map(|at| format!(" Last success: {at}.")).unwrap_or_default();
     let follow_up = if notification.is_follow_up { " (follow-up with its output)" } else { "" };
-    let mut lines = vec![
-        format!("{} {name} *{}*{cause}{follow_up}", text::noun(*flavor), text::predicate(*kind)),
-        format!("Scheduled time: {}. Outcome: {outcome}.{failures}", text::timestamp(notification.scheduled_time)),
-    ];
+    let mut lines = vec![format!("{} {name} *{}*{cause}{follow_up}", text::noun(*flavor), text::predicate(*kind))];
+    let time = text::timestamp(notification.scheduled_time);
+    let run = notification.is_about_run.then(|| format!("Scheduled time: {time}. Outcome: {outcome}."));
+    let facts = format!("{}{failures}{success}", run.unwrap_or_default());
+    lines.extend((!facts.is_empty()).then(|| facts.trim_start().to_owned()));
     lines.extend(message.as_ref().map(|message| code_span(message, 450)));
     if let Some(output) = context.termination_message(notification) {
         lines.extend(code_block(&output, output_bytes));

@@ -1,0 +1,106 @@
+//! Writes the entry about the CronJobs that share a cause.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::outbreaks::{Ending, Report};
+use super::{MAX_SHARED_OUTPUT_BYTES, code_block, code_span};
+use crate::model::{NotificationKind, ObjectKey};
+use crate::notify::text;
+
+/// The limit for a list of CronJobs.
+const MAX_NAMES_BYTES: usize = 180;
+const MAX_NAMESPACES_BYTES: usize = 120;
+
+pub(super) fn entry(report: &Report) -> String {
+    let cause = report.cause.word.as_ref().map(|word| format!(": {}", code_span(word, 60))).unwrap_or_default();
+    let since = text::timestamp(report.since);
+    let line = code_block(&report.line, MAX_SHARED_OUTPUT_BYTES);
+    let mut lines = Vec::new();
+    if !report.news.is_empty() {
+        lines.push(format!("*{}*{cause} (since {since})", subject(report.affected.len(), report.cause.kind)));
+        lines.extend(line.clone());
+        lines.push(format!("Latest: {}", names(&report.news)));
+        lines.push(format!("Namespaces: {}", namespaces(&report.affected)));
+    }
+    if let Some(ending) = &report.ending {
+        lines.push(outcome(ending));
+        if report.news.is_empty() {
+            lines.push(format!("They had {} since {since}{cause}", participle(report.cause.kind)));
+            lines.extend(line);
+        }
+        lines.extend((!ending.news.is_empty()).then(|| format!("Latest recoveries: {}", names(&ending.news))));
+        lines.extend((!ending.broken.is_empty()).then(|| format!("Still broken: {}", names(&ending.broken))));
+    }
+    lines.extend(next_step(report));
+    lines.join("\n")
+}
+
+fn count(cronjobs: usize) -> String {
+    if cronjobs == 1 { "1 CronJob".to_owned() } else { format!("{cronjobs} CronJobs") }
+}
+
+fn subject(cronjobs: usize, kind: NotificationKind) -> String {
+    let predicate = if kind == NotificationKind::Stuck && cronjobs > 1 { "are stuck" } else { text::predicate(kind) };
+    format!("{} {predicate}", count(cronjobs))
+}
+
+fn participle(kind: NotificationKind) -> &'static str {
+    if kind == NotificationKind::Stuck { "been stuck" } else { text::predicate(kind) }
+}
+
+fn outcome(ending: &Ending) -> String {
+    let mut parts = vec![format!("*{} recovered*", count(ending.recovered))];
+    if ending.deleted > 0 {
+        parts.push(format!("{} deleted without recovering", ending.deleted));
+    }
+    if !ending.broken.is_empty() {
+        parts.push(format!("{} still broken", ending.broken.len()));
+    }
+    parts.join(", ")
+}
+
+/// The command that runs the remaining CronJobs again once recoveries have begun, or else the one that lists them.
+fn next_step(report: &Report) -> Option<String> {
+    let remaining = report.ending.as_ref().map_or(&report.affected, |ending| &ending.broken);
+    let first = &remaining.first()?.namespace;
+    let is_one_namespace = remaining.iter().all(|cronjob| cronjob.namespace == *first);
+    let scope = if is_one_namespace { format!("-n {first}") } else { "--all-namespaces".to_owned() };
+    if report.ending.is_none() || report.cause.kind == NotificationKind::Stuck {
+        return Some(format!("Next: {}", code_span(&format!("kubectl cron list {scope} --unhealthy"), 200)));
+    }
+    let command = format!("kubectl cron trigger --failed {scope} --since {}", text::timestamp(report.since));
+    Some(format!("Run them again: {}", code_span(&command, 200)))
+}
+
+fn names(cronjobs: &[ObjectKey]) -> String {
+    list(cronjobs.iter().map(|cronjob| code_span(&cronjob.to_string(), 120)), MAX_NAMES_BYTES)
+}
+
+/// The namespaces with the most CronJobs first.
+fn namespaces(cronjobs: &[ObjectKey]) -> String {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for cronjob in cronjobs {
+        *counts.entry(&cronjob.namespace).or_default() += 1;
+    }
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, count)| Reverse(*count));
+    list(
+        counts.iter().map(|(namespace, count)| format!("{} ({count})", code_span(namespace, 63))),
+        MAX_NAMESPACES_BYTES,
+    )
+}
+
+/// The items that fit into `max_bytes`, and at least one, followed by the number of the others.
+fn list(items: impl ExactSizeIterator<Item = String>, max_bytes: usize) -> String {
+    let (total, mut shown, mut bytes) = (items.len(), Vec::new(), 0);
+    for item in items {
+        bytes += item.len() + 2;
+        if bytes > max_bytes && !shown.is_empty() {
+            break;
+        }
+        shown.push(item);
+    }
+    let others = if shown.len() < total { format!(" and {} more", total - shown.len()) } else { String::new() };
+    shown.join(", ") + &others
+}

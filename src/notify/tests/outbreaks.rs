@@ -1,0 +1,151 @@
+//! Tests of how Slack is told about CronJobs that share a cause.
+
+use super::*;
+
+const REFUSED: &str = "connection to server at pg-main, port 5432 failed: Connection refused";
+
+/// A Slack receiver that gets output, and a CloudEvents sink.
+fn rig() -> Rig {
+    let mut value = receivers(&["slack", "cloudevents"]);
+    value["receivers"][0]["terminationMessages"] = true.into();
+    Rig::new(value)
+}
+
+fn cronjob(index: usize) -> String {
+    format!("team-{}/sync-{index}", index % 5)
+}
+
+/// Submits a run that has exited with code 2.
+fn fail(rig: &Rig, cronjob: &str, run: u32, output: Option<&str>) {
+    rig.submit(Notification {
+        cause: Some("Error".to_owned()),
+        message: Some("Container main exited with code 2".to_owned()),
+        termination_message: output.map(str::to_owned),
+        ..rig.event(cronjob, run, Failed)
+    });
+}
+
+fn refuse(rig: &Rig, index: usize, run: u32) {
+    let output = format!("starting\n02:00:{:02} sync-{index}-{run}-x7kqz error: {REFUSED} after {index}ms", index % 60);
+    fail(rig, &cronjob(index), run, Some(&output));
+}
+
+/// The minute and the text of each post.
+fn posts(rig: &Rig) -> Vec<(i64, String)> {
+    rig.accepted("slack").iter().map(|post| (post.at_ms / 60_000, post.text("/text"))).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_cause_makes_one_entry_and_an_unrelated_failure_keeps_its_own() {
+    let rig = rig();
+    (0..1000).for_each(|index| refuse(&rig, index, 1));
+    fail(&rig, "shop/report", 1, Some("KeyError: 'customer_id'"));
+    sleep_secs(600).await;
+    let [(_, post)] = &posts(&rig)[..] else { panic!("{:?}", posts(&rig)) };
+    assert!(post.contains("*1000 CronJobs failed*: `Error` (since 2026-03-01T02:00:00Z)"), "{post}");
+    assert!(post.contains("Latest: `team-0/sync-0`, `team-1/sync-1`, ") && post.contains("`team-4` (200)"), "{post}");
+    assert_eq!(post.matches(REFUSED).count(), 1, "{post}");
+    assert!(post.contains("CronJob `shop/report` *failed*") && post.contains("KeyError: 'customer_id'"), "{post}");
+    assert_eq!((rig.counts("slack"), rig.counts("cloudevents")), ([1001, 0, 0], [1001, 0, 0]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_but_the_same_error_line_shows_a_shared_cause() {
+    let pairs = [
+        [None, None],
+        [Some("starting"), Some("starting")],
+        [Some("Error: exit status 2"), Some("Error: exit status 2")],
+        [Some("error: cannot connect to db1"), Some("error: cannot connect to redis6")],
+    ];
+    for outputs in pairs {
+        let rig = rig();
+        outputs.iter().enumerate().for_each(|(index, output)| fail(&rig, &cronjob(index), 1, *output));
+        sleep_secs(60).await;
+        assert_eq!(posts(&rig)[0].1.matches("` *failed*").count(), 2, "{outputs:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn output_that_the_receiver_may_not_see_is_neither_shown_nor_compared() {
+    let rig = Rig::new(receivers(&["slack"]));
+    (0..2).for_each(|index| refuse(&rig, index, 1));
+    sleep_secs(60).await;
+    let post = &posts(&rig)[0].1;
+    assert!(post.matches("` *failed*").count() == 2 && !post.contains("pg-main"), "{post}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_of_an_hour_gives_at_most_ten_posts() {
+    // The seconds between two CronJobs of 500: all due together, within five minutes, and spread over the hour.
+    for gap_ms in [0, 600, 7200] {
+        let rig = rig();
+        for (kind, cronjobs) in [(Failed, 500), (Recovered, 480)] {
+            for index in 0..500 {
+                match kind {
+                    Failed => refuse(&rig, index, 1),
+                    _ if index < cronjobs => _ = rig.send(&cronjob(index), 2, kind),
+                    _ => {}
+                }
+                tokio::time::sleep(Duration::from_millis(gap_ms)).await;
+            }
+            tokio::time::sleep(Duration::from_millis(3_600_000 - 500 * gap_ms)).await;
+        }
+        sleep_secs(3600).await;
+        let posts = posts(&rig);
+        assert!(posts.len() <= 10 && posts.iter().all(|(_, post)| post.len() < 2000), "{posts:#?}");
+        let end = &posts.last().unwrap().1;
+        let rerun = "`kubectl cron trigger --failed --all-namespaces --since 2026-03-01T02:00:00Z`";
+        for part in ["*480 CronJobs recovered*, 20 still broken", "Still broken: `team-0/sync-480`", REFUSED, rerun] {
+            assert!(end.contains(part), "{part} is not in {end}");
+        }
+        assert_eq!(rig.counts("slack"), [980, 0, 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn updates_come_at_growing_intervals_and_hold_up_no_other_cause() {
+    let rig = rig();
+    (0..5).for_each(|index| refuse(&rig, index, 1));
+    for minute in 0..110 {
+        sleep_secs(30).await;
+        refuse(&rig, 5 + minute, 1);
+        if minute == 20 {
+            fail(&rig, "shop/report", 1, Some("KeyError: 'customer_id'"));
+        }
+        sleep_secs(30).await;
+    }
+    assert_eq!(Vec::from_iter(posts(&rig).iter().map(|(minute, _)| *minute)), [0, 2, 10, 20, 40, 100]);
+    assert!(!posts(&rig)[3].1.contains(REFUSED));
+    // What waits is no backlog, and is left to the next leader.
+    assert_eq!(rig.counts("slack"), [106, 0, 0]);
+    assert!(!rig.notifier.is_settled(&format!("{}/1/failed", cronjob(114))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_recovery_and_a_relapse_are_told_at_once() {
+    let rig = rig();
+    (0..6).for_each(|index| refuse(&rig, index, 1));
+    sleep_secs(60).await;
+    (0..5).for_each(|index| _ = rig.send(&cronjob(index), 2, Recovered));
+    sleep_secs(180).await;
+    rig.submit(Notification { is_deletion: true, ..rig.event(&cronjob(5), 2, Recovered) });
+    sleep_secs(60).await;
+    refuse(&rig, 0, 3);
+    sleep_secs(60).await;
+    let posts = posts(&rig);
+    assert_eq!(Vec::from_iter(posts.iter().map(|(minute, _)| *minute)), [0, 3, 4, 5]);
+    assert!(posts[1].1.contains("trigger --failed -n team-0 --since"), "{posts:#?}");
+    assert!(posts[2].1.starts_with("*5 CronJobs recovered*, 1 deleted without recovering\n"), "{posts:#?}");
+    assert!(posts[3].1.starts_with("CronJob `team-0/sync-0` *failed*"), "{posts:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_receiver_counts_only_its_own_namespaces() {
+    let receiver =
+        |name| json!({"name": name, "type": "slack", "urlFile": "/unused", "default": true, "namespaces": [name]});
+    let rig = Rig::new(json!({"receivers": [receiver("team-0"), receiver("team-1")]}));
+    (0..50).for_each(|index| _ = rig.send(&cronjob(index), 1, Failed));
+    sleep_secs(60).await;
+    let post = rig.accepted("team-1")[0].text("/text");
+    assert!(post.contains("*10 CronJobs failed*: `OOMKilled`") && !post.contains("team-0"), "{post}");
+}
