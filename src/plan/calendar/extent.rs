@@ -84,7 +84,8 @@ impl<'a> Extent<'a> {
         let length = end.and_then(|end| end.nominal_length(start, zone));
         let has_length = length != Some(TimeDelta::zero());
         // If the file names a zone, times are taken for whole days only in a feed, and only at midnight in that zone.
-        let is_timed = has_length && zone.is_some() && !(is_in_feed && start.is_midnight(zone));
+        // A moment in UTC may stand for a day in any file, but in a feed that has dates for that, it is a reminder.
+        let is_timed = zone.is_some() && if is_in_feed { !start.is_midnight(zone) } else { has_length };
         let ends_day = match end {
             Some(End::At(end @ Stamp::Utc(_))) if zone.is_some() && has_length => end.is_midnight(zone),
             _ => true,

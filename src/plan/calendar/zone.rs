@@ -75,14 +75,14 @@ impl PartialEq for EventZone<'_> {
 }
 
 impl Zones {
-    /// Reads the `definitions` whose names are not known, and leaves out those that cannot be read. `rules_left` is
+    /// Reads the `definitions` whose names are not those of a place, and leaves out those that cannot be read. `rules_left` is
     /// what remains of [`MAX_ZONE_RULES`].
     pub(super) fn read(definitions: &[Definition<'_>], rules_left: &mut usize) -> Self {
         let mut zones = BTreeMap::new();
         for definition in definitions {
             // The value of a property is escaped, and that of a parameter is not.
             let name = definition.name.trim_matches('"').replace('\\', "");
-            if known_zone(&name).is_none()
+            if !names_place(&name)
                 && let Some(zone) = DefinedZone::read(&definition.observances, rules_left)
             {
                 zones.insert(name, zone);
@@ -91,11 +91,11 @@ impl Zones {
         Self(zones)
     }
 
-    /// The zone with this `TZID`. A known name takes precedence, because the definition in a file may be outdated.
+    /// The zone with this `TZID`.
     pub(super) fn find(&self, name: &str) -> Option<EventZone<'_>> {
-        match known_zone(name) {
-            Some(zone) => Some(EventZone::Named(zone)),
-            None => self.0.get(&name.replace('\\', "")).map(EventZone::Defined),
+        match self.0.get(&name.replace('\\', "")) {
+            Some(zone) => Some(EventZone::Defined(zone)),
+            None => known_zone(name).map(EventZone::Named),
         }
     }
 
@@ -152,6 +152,13 @@ fn utc_offset(text: &str) -> Option<TimeDelta> {
         "-" => Some(-length),
         _ => None,
     }
+}
+
+/// Whether `name` is a known one that takes precedence over the definition in a file, which may be outdated. An
+/// abbreviation is not: files use `EST` for a zone with summer time, which the IANA zone of that name lacks.
+fn names_place(name: &str) -> bool {
+    let is_abbreviation = name.chars().all(|c| c.is_ascii_uppercase());
+    !is_abbreviation && known_zone(name).is_some()
 }
 
 /// The zone with an IANA name, which may follow a prefix such as `/example.org/2024/`, or with a Windows name.

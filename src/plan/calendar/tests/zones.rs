@@ -65,3 +65,19 @@ fn a_definition_that_cannot_be_read_gets_a_warning() {
         assert!(calendar.warnings[0].to_string().contains("unknown TZID"), "{observances}");
     }
 }
+
+#[test]
+fn the_definition_of_an_abbreviation_takes_precedence_over_the_iana_zone() {
+    let event = "DTSTART;TZID=EST:20270702T120000|DTEND;TZID=EST:20270702T150000";
+    assert_eq!(periods(&calendar(&with_zone("EST", EAST, event))), "07-02 16:00..07-02 19:00");
+    assert_eq!(periods(&calendar(&file(&[event]))), "07-02 17:00..07-02 20:00");
+}
+
+#[test]
+fn a_moment_that_is_midnight_only_in_utc_is_a_reminder_in_a_feed_with_a_zone() {
+    let feed = file(&["DTSTART:20270703T000000Z|DTEND:20270703T000000Z", "DTSTART;VALUE=DATE:20290501"]);
+    let with_header = |zone| calendar(&feed.replacen("\r\n", &format!("\r\nX-WR-TIMEZONE:{zone}\r\n"), 1));
+    let pacific = with_header("America/Los_Angeles");
+    assert_eq!((periods(&pacific).as_str(), pacific.warnings.len()), ("", 1));
+    assert_eq!(periods(&with_header("UTC")), "07-02 15:00..07-03 15:00");
+}
