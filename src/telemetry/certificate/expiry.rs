@@ -1,63 +1,16 @@
 //! Reads the expiry time of an X.509 certificate, for the expiry metric of the secure port.
-//!
-//! A certificate is encoded in DER, as nested values that each have a tag, a length and contents. This parser reads
-//! only what precedes `notAfter` (RFC 5280, section 4.1). Malformed input gives `None` and never panics.
 
-use chrono::{DateTime, NaiveDateTime, Utc};
+use chrono::{DateTime, Utc};
+use x509_cert::Certificate;
+use x509_cert::der::Decode;
 
-// DER tags.
-const INTEGER: u8 = 0x02;
-const UTC_TIME: u8 = 0x17;
-const GENERALIZED_TIME: u8 = 0x18;
-const SEQUENCE: u8 = 0x30;
-/// The tag of the optional `version` field, which X.509 v1 certificates lack.
-const VERSION: u8 = 0xa0;
-
-/// Returns `notAfter` of a DER-encoded certificate.
+/// Returns `notAfter` of a DER-encoded certificate, or `None` if that is malformed.
 pub(super) fn not_after(certificate: &[u8]) -> Option<DateTime<Utc>> {
-    let (certificate, _) = split_value(certificate, SEQUENCE)?;
-    let (mut rest, _) = split_value(certificate, SEQUENCE)?;
-    if rest.first() == Some(&VERSION) {
-        (_, rest) = split_value(rest, VERSION)?;
-    }
-    for skipped_tag in [INTEGER, SEQUENCE, SEQUENCE] {
-        // Skip the serial number, the signature algorithm and the issuer.
-        (_, rest) = split_value(rest, skipped_tag)?;
-    }
-    let (validity, _) = split_value(rest, SEQUENCE)?;
-    let (_not_before, rest) = split_value(validity, *validity.first()?)?;
-    parse_time(rest)
-}
-
-/// Splits `der` into the contents of its first value and the bytes after that value. Returns `None` if the value is
-/// malformed or its tag is not `tag`.
-fn split_value(der: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
-    let (&found, rest) = der.split_first()?;
-    let (&first, rest) = rest.split_first()?;
-    let (length, rest) = match usize::from(first) {
-        short @ 0..=0x7f => (short, rest),
-        // In the long form, the length follows in further bytes. Three of them (16 MiB) are enough for a certificate.
-        long @ 0x81..=0x83 => {
-            let (bytes, rest) = rest.split_at_checked(long - 0x80)?;
-            (bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
-        }
-        _ => return None,
-    };
-    let (content, rest) = rest.split_at_checked(length)?;
-    (found == tag).then_some((content, rest))
-}
-
-/// Parses a `UTCTime` or a `GeneralizedTime`. The two-digit years of `UTCTime` stand for 1950 to 2049.
-fn parse_time(der: &[u8]) -> Option<DateTime<Utc>> {
-    let (content, _) = split_value(der, *der.first()?)?;
-    let text = str::from_utf8(content).ok()?;
-    let text = match *der.first()? {
-        UTC_TIME if text >= "50" => format!("19{text}"),
-        UTC_TIME => format!("20{text}"),
-        GENERALIZED_TIME => text.to_owned(),
-        _ => return None,
-    };
-    Some(NaiveDateTime::parse_from_str(&text, "%Y%m%d%H%M%SZ").ok()?.and_utc())
+    let certificate = Certificate::from_der(certificate).ok()?;
+    DateTime::from_timestamp(
+        certificate.tbs_certificate.validity.not_after.to_unix_duration().as_secs().try_into().ok()?,
+        0,
+    )
 }
 
 #[cfg(test)]
