@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
-# The controllers as a static binary, and nothing else: no shell, no libraries, no time zone files. From the repository's root:
-#   docker build -f deploy/Dockerfile -t cronjob-controller:0.6.0 .
+# The controllers as a static binary with its licences: no shell, no libraries, no time zone files. From the repository's root:
+#   docker build -f deploy/Dockerfile --platform linux/amd64 -t cronjob-controller:0.6.0 .
 #   docker buildx build -f deploy/Dockerfile --platform linux/amd64,linux/arm64 -t REGISTRY/cronjob-controller:0.6.0 --push .
 # The other architecture is cross-compiled, not emulated.
 FROM --platform=$BUILDPLATFORM rust:1.95-bookworm AS build
@@ -23,10 +23,18 @@ COPY deploy/static-build deploy/static-build
 # Cargo tells by the times of files what is fresh, COPY keeps them, and the cache may hold a newer build of another commit.
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target,id=target-$TARGETARCH,sharing=locked \
     find ./*.toml build.rs src -type f -exec touch {} + && cp "$(deploy/static-build "$TARGETARCH")" /cronjob-controller
+COPY deploy/release/licenses deploy/release/licenses
+COPY LICENSE /licenses/
+# The binary links glibc statically.
+RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
+    cpu=$([ "$TARGETARCH" = arm64 ] && echo aarch64 || echo x86_64) \
+    && deploy/release/licenses "$cpu-unknown-linux-gnu" --no-default-features >/licenses/THIRD-PARTY-LICENSES \
+    && cat /usr/share/doc/libc6/copyright /usr/share/common-licenses/LGPL-2.1 >/licenses/GLIBC
 
 # Without a passwd file: the user is a number.
 FROM scratch
 COPY --from=build /cronjob-controller /cronjob-controller
+COPY --from=build /licenses /licenses
 USER 65532:65532
 EXPOSE 8443 8081
 ENTRYPOINT ["/cronjob-controller"]

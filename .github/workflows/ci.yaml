@@ -8,8 +8,18 @@ permissions:
   contents: read
 jobs:
   ci:
-    runs-on: ubuntu-latest
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      # The node stage is left out, because these runners have cgroup v2. A test checks that no other is.
+      matrix:
+        include:
+          - {name: tests, stages: controlplane promtool alertmanager browser tests}
+          - {name: clusters, stages: controlplane twins versions}
+          - {name: package, stages: controlplane package manifests}
+          - {name: lints, stages: components browser fmt scripts web clippy clippy-image cross deny advisories docs semver}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -21,11 +31,33 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       # The version of the image: a newer clippy knows more lints, and each is an error.
       - run: rustup default "$(sed -n 's/^FROM .* rust:\([0-9.]*\)-.*/\1/p' deploy/Dockerfile)"
-      # Some tests and installations need root. The node stage is skipped, because these runners have cgroup v2.
-      - run: sudo -E env "PATH=$PATH" "HOME=$HOME" .ci/run
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/cronjob-controller
+            ~/.cargo/registry
+            target/controlplane
+          key: ${{ matrix.name }}-${{ hashFiles('Cargo.*', '.ci/*', 'deploy/Dockerfile', 'tests/controlplane/go.sum') }}
+      # Some tests and installations need root.
+      - name: Run the stages
+        env:
+          STAGES: ${{ matrix.stages }}
+          CARGO_INCREMENTAL: "0"
+        run: |
+          read -ra stages <<<"$STAGES"
+          sudo -E env "PATH=$PATH" "HOME=$HOME" .ci/run "${stages[@]}"
+      - name: Make the cache readable
+        run: sudo chown -R "$USER" ~/.cache ~/.cargo .
+  oldest-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
+      - run: cargo check --locked --all-targets
   # Not yet run: it was written without a Docker engine at hand, and is only linted.
   kind:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5

@@ -15,7 +15,7 @@ env:
   URL: ${{ github.server_url }}/${{ github.repository }}
 jobs:
   version:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 5
     outputs:
       version: ${{ steps.check.outputs.version }}
@@ -50,7 +50,7 @@ jobs:
       profile: dist
   assets:
     needs: [version, binaries]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     env:
       IMAGE: ${{ needs.version.outputs.image }}
@@ -73,7 +73,7 @@ jobs:
           path: release
   image-and-chart:
     needs: [version, ci, assets]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:
       contents: read
@@ -108,7 +108,7 @@ jobs:
   publish:
     if: github.event_name == 'push'
     needs: image-and-chart
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
       contents: write

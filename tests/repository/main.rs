@@ -4,3 +4,4 @@
 mod architecture;
 mod documents;
 mod version;
+mod workflows;
