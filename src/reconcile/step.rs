@@ -33,15 +33,15 @@ mod recheck;
 mod recover;
 mod requested;
 mod skips;
+mod status;
 mod tasks;
 mod upkeep;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use self::active::ActiveList;
 use self::backlog::Backlog;
 use self::deletion_budget::DeletionBudget;
 pub use self::deletion_budget::PORTION;
@@ -49,6 +49,7 @@ pub(crate) use self::history_handle::HistoryHandle;
 pub(super) use self::lapse::Attendance;
 pub(super) use self::observed::GateState;
 pub(crate) use self::recheck::Present;
+use self::status::StatusDraft;
 use self::tasks::Task;
 use super::cache::JobCache;
 use super::call::{Outcome, StepError};
@@ -63,8 +64,8 @@ use super::request::{
     ReconcileRequest, ReconcileResponse,
 };
 use crate::model::{
-    ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, EventType, Flavor, History, Job, Reason, Role,
-    RunResult, Uid, WallTime, unix_minutes,
+    ApiFailure, CronJob, CronJobSelector, EventContent, EventType, Flavor, History, Job, Reason, Role, RunResult, Uid,
+    WallTime, unix_minutes,
 };
 use crate::plan::{Budget, Calendar, CronJobObject, Mistake, PendingRuns, Plan, RunId};
 use crate::schedule::Zone;
@@ -114,14 +115,7 @@ pub(crate) struct Reconcile<'a> {
     cached: Arc<CronJobObject>,
     /// The copy of the CronJob that is reconciled: `cached`, or a newer one from the API server.
     base: Arc<CronJobObject>,
-    /// The status as edited so far, except for `status.active`, which is in the next field.
-    status: CronJobStatus,
-    /// `status.active` as edited so far.
-    active: ActiveList,
-    /// Whether the status needs a write. As upstream, some edits set this even if they change nothing.
-    changed: bool,
-    /// The uids that this reconcile removed from `active`. They stay removed if `base` is replaced by a live copy.
-    dropped: BTreeSet<Uid>,
+    status: StatusDraft,
     children: Vec<Arc<Job>>,
     /// The CronJob from a GET, if this reconcile has sent one.
     live: Option<Arc<CronJobObject>>,
@@ -199,10 +193,7 @@ impl<'a> Reconcile<'a> {
             protection,
             coordinator,
             cache,
-            active: ActiveList::default(),
-            status: CronJobStatus::default(),
-            changed: false,
-            dropped: BTreeSet::new(),
+            status: StatusDraft::default(),
             children: Vec::new(),
             live: None,
             deletion_budget: DeletionBudget::new(now),
@@ -248,9 +239,7 @@ impl<'a> Reconcile<'a> {
         let (children, never_cached) = self.memory.writes.children(self.cache, &self.base, self.now);
         // Add what earlier reconciles could not write.
         let (started, success) = (self.memory.started(), self.memory.writes.unwritten_success());
-        self.changed = self.status.last_schedule_time < started || self.status.last_successful_time < success;
-        self.status.last_schedule_time = self.status.last_schedule_time.max(started);
-        self.status.last_successful_time = self.status.last_successful_time.max(success);
+        self.status.raise_times(started, success);
         if let Some(at) = never_cached {
             self.observe(at, Observation::Unconfirmed);
         }
@@ -405,7 +394,7 @@ impl<'a> Reconcile<'a> {
     /// The pending runs according to the status as edited so far. `None` if the schedule or time zone is invalid.
     fn pending_runs(&self) -> Option<PendingRuns> {
         let (cutoff, history) = (self.memory.schedule.cutoff(), self.memory.runs.journal.history());
-        self.plan.pending_runs_after(self.status.last_schedule_time, cutoff, history).ok()
+        self.plan.pending_runs_after(self.status.last_schedule_time(), cutoff, history).ok()
     }
 
     /// Replaces `base` with another copy of the CronJob, and rebuilds the plan from it.
@@ -473,20 +462,12 @@ impl<'a> Reconcile<'a> {
     }
 
     fn is_active(&self, uid: &Uid) -> bool {
-        self.active.holds(uid)
-    }
-
-    /// Removes a uid from `active`. As upstream, the status counts as changed even if the uid was not listed.
-    fn drop_active(&mut self, uid: &Uid) {
-        self.active.remove(uid);
-        self.dropped.insert(uid.clone());
-        self.changed = true;
+        self.status.active().holds(uid)
     }
 
     /// Appends a Job to `active`.
     fn push_active(&mut self, job: &Job) {
-        self.changed = true;
-        self.active.push(self.profile.reference_to(job));
+        self.status.push_active(self.profile.reference_to(job));
     }
 
     /// Lists the Job of a scheduled run as active and raises `lastScheduleTime`.
@@ -501,14 +482,11 @@ impl<'a> Reconcile<'a> {
     /// Records that the run scheduled at `at` has or had a Job, and advances `lastScheduleTime`. The actor remembers
     /// the run until the API server has stored that status, even if the Job is deleted first.
     fn mark_started(&mut self, at: WallTime) {
-        if self.status.last_schedule_time < Some(at) {
-            let pending_runs = self.pending_runs();
-            self.status.last_schedule_time = Some(at);
-            if let Some(pending_runs) = pending_runs {
-                self.skip_before(&pending_runs, at);
-            }
+        let pending_runs = if self.status.last_schedule_time() < Some(at) { self.pending_runs() } else { None };
+        self.status.record_start(at);
+        if let Some(pending_runs) = pending_runs {
+            self.skip_before(&pending_runs, at);
         }
-        self.changed = true;
         self.observe(at, Observation::Started { running: false });
     }
 }

@@ -57,7 +57,7 @@ impl Reconcile<'_> {
             }
             return None;
         }
-        let replaces = self.base.spec.policy == Policy::Replace && !self.active.is_empty();
+        let replaces = self.base.spec.policy == Policy::Replace && !self.status.active().is_empty();
         let can_wait =
             |until: &WallTime| pending_runs.deadline_of(at).is_none_or(|expiry| expiry > *until + TOLERATED_DELAY);
         // After a failover, do not replace a Job that may have finished during the outage, if the deadline allows a
@@ -114,13 +114,13 @@ impl Reconcile<'_> {
     /// scheduled time is not replaced; otherwise the missed runs would replace each other.
     fn may_catch_up(&self, newest: WallTime) -> bool {
         let is_recent = self.children.iter().any(|job| self.is_active(&job.uid) && job.creation_time >= Some(newest));
-        self.status.last_schedule_time == self.base.status.last_schedule_time
+        self.status.last_schedule_time() == self.base.status.last_schedule_time
             && !(self.base.spec.policy == Policy::Replace && is_recent)
     }
 
     /// Why the active Jobs block another run (Forbid or `max-active`), if they do.
     pub(super) fn at_capacity(&self) -> Option<SkipCause> {
-        self.plan.blocker(self.active.iter().map(|entry| &*entry.name))
+        self.plan.blocker(self.status.active().iter().map(|entry| &*entry.name))
     }
 
     /// Handles pending runs that are all past their deadline. The newest is reported as missed, unless active Jobs
@@ -151,19 +151,19 @@ impl Reconcile<'_> {
     fn is_recorded(&self, at: WallTime) -> bool {
         let name = job_name(&self.base.key.name, at);
         let is_its_job = |entry: &ObjectReference| *entry.name == *name && *entry.namespace == *self.base.key.namespace;
-        self.active.iter().any(is_its_job) || self.status.last_schedule_time >= Some(at)
+        self.status.active().iter().any(is_its_job) || self.status.last_schedule_time() >= Some(at)
     }
 
     /// Under Replace, queues a GET and a deletion for each Job that is active now, ahead of the other tasks (rule
     /// `snapshot-iteration`).
     pub(super) fn replace_active(&mut self) {
-        if self.base.spec.policy != Policy::Replace || self.active.is_empty() {
+        if self.base.spec.policy != Policy::Replace || self.status.active().is_empty() {
             return;
         }
         if let Some((reason, message)) = self.profile.texts.replacing {
             self.emit(EventType::Warning, reason, message.to_owned());
         }
-        for entry in self.active.to_vec().into_iter().rev() {
+        for entry in self.status.active().to_vec().into_iter().rev() {
             self.todo.push_front(Task::Replace(Box::new(entry)));
         }
     }

@@ -46,7 +46,7 @@ impl Reconcile<'_> {
     /// Whether the run can go on to replace Jobs and create its own. If not, it waits in the queue of its pool.
     pub(super) fn has_slot(&mut self, run: &RunId) -> bool {
         let Some(pool) = self.base.policy().pool.clone() else { return !self.is_ahead_of_table() };
-        let replaces = self.base.spec.policy == Policy::Replace && !self.active.is_empty();
+        let replaces = self.base.spec.policy == Policy::Replace && !self.status.active().is_empty();
         let (job, place) = (self.job_key(run), if replaces { QueuePosition::Inherited } else { self.place() });
         match self.coordinator.as_mut().map(|coordinator| coordinator.wait(&pool, &job, place)) {
             None => !self.is_ahead_of_table(),

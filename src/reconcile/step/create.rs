@@ -25,7 +25,7 @@ impl Reconcile<'_> {
             Ok(job) if !self.controls(&job) => {
                 self.report_stale_entry(format!("Active job {} is not of this CronJob, and not replaced", job.key));
                 self.observe_entry_gone(reference);
-                self.drop_active(&reference.uid);
+                self.status.drop_active(&reference.uid);
             }
             Ok(job) => self.todo.push_front(Task::DeleteReplaced(job)),
             // The Job cannot be decoded, so its owner and state are unknown. Neither delete it nor start a run next to
@@ -38,7 +38,7 @@ impl Reconcile<'_> {
             Err(failure) if failure.is_not_found() => {
                 self.memory.writes.on_deleted(&reference.uid);
                 self.observe_entry_gone(reference);
-                self.drop_active(&reference.uid);
+                self.status.drop_active(&reference.uid);
             }
             Err(failure) => {
                 self.emit(EventType::Warning, "FailedGet", format!("Get job: {}", failure.message));
@@ -48,8 +48,10 @@ impl Reconcile<'_> {
     }
 
     pub(super) fn on_replaced_deleted(&mut self, job: &Job, response: ReconcileResponse) {
-        match self.on_deleted(job, response) {
+        match self.report_deletion(job, response) {
             Ok(()) => {
+                self.memory.writes.on_deleted(&job.uid);
+                self.status.drop_active(&job.uid);
                 self.has_replaced = true;
                 self.observe_deleted(job, JobResult::Replaced);
             }
@@ -260,7 +262,7 @@ impl Reconcile<'_> {
             }
             // It may be gone before the cache shows it.
             Some(finish) => {
-                if self.status.last_schedule_time < Some(at) {
+                if self.status.last_schedule_time() < Some(at) {
                     self.mark_started(at);
                 }
                 self.on_job_finished(&job, finish);

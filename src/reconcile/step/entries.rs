@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::active::ActiveList;
 use super::{Reconcile, job_of};
 use crate::model::{ApiFailure, EventType, Job, ObjectKey, ObjectReference, Uid};
 use crate::reconcile::call::StepError;
@@ -18,16 +17,15 @@ impl Reconcile<'_> {
         let mut entries = self.base.status.active.clone();
         // The status write that removed the entries of deleted Jobs may have failed.
         entries.retain(|entry| !self.memory.writes.has_deleted(&entry.uid));
-        self.changed |= entries.len() < self.base.status.active.len();
         if entries.iter().any(|entry| entry.name.is_empty()) {
             self.name_children(&mut entries);
         }
         let refers = |entry: &ObjectReference| !entry.name.is_empty() && !entry.uid.is_empty();
         let (entries, nameless): (Vec<_>, Vec<_>) = entries.into_iter().partition(refers);
-        self.active = ActiveList::new(entries);
+        let is_corrected = entries != self.base.status.active;
+        self.status.load_active(entries, is_corrected);
         for entry in nameless {
             self.report_stale_entry((self.profile.texts.gone_from_active)(&entry));
-            self.changed = true;
         }
     }
 
@@ -45,12 +43,11 @@ impl Reconcile<'_> {
 
     /// Fills in the name of each entry that has none, if a child has its uid. That Job exists, however the status
     /// refers to it.
-    fn name_children(&mut self, entries: &mut [ObjectReference]) {
+    fn name_children(&self, entries: &mut [ObjectReference]) {
         let names: BTreeMap<&Uid, &str> = self.children.iter().map(|job| (&job.uid, &*job.key.name)).collect();
         for entry in entries.iter_mut().filter(|entry| entry.name.is_empty()) {
             if let Some(name) = names.get(&entry.uid) {
                 entry.name = (*name).into();
-                self.changed = true;
             }
         }
     }
@@ -80,7 +77,7 @@ impl Reconcile<'_> {
                     reference.uid
                 ));
                 self.observe_entry_gone(reference);
-                self.drop_active(&reference.uid);
+                self.status.drop_active(&reference.uid);
             }
         }
         None
@@ -125,7 +122,7 @@ impl Reconcile<'_> {
         if !self.observe_entry_gone(reference) {
             self.report_stale_entry((self.profile.texts.gone_from_active)(reference));
         }
-        self.drop_active(&reference.uid);
+        self.status.drop_active(&reference.uid);
     }
 
     /// Emits the event for an entry that is dropped from `status.active`.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Reconcile;
 use crate::model::{
-    Blocked, CreateError, CronJob, CronJobStatus, FinishedRun, History, Job, Role, SkippedRuns, StoredHistory, WallTime,
+    Blocked, CreateError, CronJob, FinishedRun, History, Job, Role, SkippedRuns, StoredHistory, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 use crate::reconcile::ledger::Observation;
@@ -47,8 +47,8 @@ impl HistoryHandle<'_, '_> {
 
     /// The CronJob with the status and the history that the reconcile is about to write.
     pub(crate) fn current(&self) -> CronJobObject {
-        let Reconcile { active, status, base, memory, cached, .. } = &*self.0;
-        let status = CronJobStatus { active: active.to_vec(), ..*status };
+        let Reconcile { status, base, memory, cached, .. } = &*self.0;
+        let status = status.to_status();
         CronJobObject {
             cronjob: Arc::new(CronJob { status, ..CronJob::clone(base) }),
             history: memory.runs.journal.shared().map_or(StoredHistory::Missing, StoredHistory::Valid),

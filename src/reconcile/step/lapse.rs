@@ -6,7 +6,7 @@
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::{ActiveList, Reconcile, Task};
+use super::{Reconcile, Task};
 use crate::model::{Adoption, Lapse, Role, WallTime};
 use crate::reconcile::request::CronJobValidity;
 
@@ -57,7 +57,7 @@ impl Reconcile<'_> {
         self.report_problems();
         self.memory.runs.forget_open();
         self.validity = CronJobValidity::Valid;
-        self.active = ActiveList::new(self.base.status.active.clone());
+        self.status.load_active(self.base.status.active.clone(), false);
         let announced_at = self.note_lapse() + Lapse::ANNOUNCED_AFTER;
         if self.now < announced_at {
             self.requeue_by(Some(announced_at));
@@ -107,7 +107,7 @@ impl Reconcile<'_> {
         }
         let answer = self.history().lapsed.map(|since| since + CLOCK_SKEW);
         let unconfirmed_run = self.memory.runs.lookups().next();
-        let newest_run = self.status.last_schedule_time.max(unconfirmed_run).or(self.base.creation_time);
+        let newest_run = self.status.last_schedule_time().max(unconfirmed_run).or(self.base.creation_time);
         self.history().adopted.max(newest_run).max(answer).map(|time| time.trunc_subsecs(0))
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use chrono::{SubsecRound, TimeDelta};
 
 use super::dry_run::{UpstreamWrite, upstream_write};
-use super::{ActiveList, Reconcile, Settings, Task, cronjob_of, is_child};
+use super::{Reconcile, Settings, Task, cronjob_of, is_child};
 use crate::model::{CronJob, EventType, Job, WallTime};
 use crate::reconcile::request::{CronJobValidity, ReconcileRequest, ReconcileResponse};
 use crate::reconcile::unrecorded::{record_run, scheduled_run};
@@ -47,7 +47,7 @@ impl Reconcile<'_> {
         self.report_problems();
         self.memory.runs.forget_open();
         self.validity = CronJobValidity::Valid;
-        self.active = ActiveList::new(self.base.status.active.clone());
+        self.status.load_active(self.base.status.active.clone(), false);
         if self.memory.runs.journal.history().observed.is_none_or(|since| since > self.now) {
             let since = self.observation_start();
             let history = self.memory.runs.journal.edit_and_flush();
@@ -151,7 +151,7 @@ impl Reconcile<'_> {
                 self.emit(EventType::Normal, "RecordedJob", format!("Added to the status: {lost}"));
                 let newer = self.memory.on_written(&self.base, cronjob, self.now);
                 self.set_base(newer);
-                self.active = ActiveList::new(self.base.status.active.clone());
+                self.status.load_active(self.base.status.active.clone(), false);
             }
             Err(failure) if failure.is_permanent() => {
                 self.memory.gate = None;

@@ -68,7 +68,7 @@ impl Reconcile<'_> {
     /// counted them, which includes all runs before one that it started.
     fn report_skipped(&mut self, runs: &SkippedRuns, previous: Option<WallTime>) -> bool {
         let counted_before = self.memory.runs.was_counted_before(runs.last)
-            || self.role() == Role::Runs && Some(runs.last) < self.status.last_schedule_time;
+            || self.role() == Role::Runs && Some(runs.last) < self.status.last_schedule_time();
         let why = match (runs.cause.reason, &runs.cause.job) {
             (Reason::Forbid, Some(job)) => format!("Job {job} was still active and concurrencyPolicy is Forbid"),
             (Reason::MaxActive, Some(job)) => format!("{PREFIX}max-active was reached; the oldest active Job is {job}"),
@@ -143,7 +143,7 @@ impl Reconcile<'_> {
             return;
         }
         self.observe_end(job);
-        if job.succeeded && job.completion_time > self.status.last_successful_time {
+        if job.succeeded && job.completion_time > self.status.last_successful_time() {
             self.memory.writes.on_unwritten_success(job.completion_time);
             self.requeue_by(Some(self.now));
         }
@@ -186,13 +186,14 @@ impl Reconcile<'_> {
 
     /// Records the runs whose Jobs were deleted before `status.active` listed them.
     pub(super) fn observe_unlisted(&mut self) {
-        let is_listed = |at: &WallTime| self.active.iter().any(|entry| self.scheduled_time(entry) == Some(*at));
+        let is_listed =
+            |at: &WallTime| self.status.active().iter().any(|entry| self.scheduled_time(entry) == Some(*at));
         let has_job = |at: &WallTime| self.children.iter().any(|job| job.scheduled_time == Some(*at));
         for at in self.memory.runs.active().filter(|at| !has_job(at) && !is_listed(at)).collect::<Vec<_>>() {
             self.observe_gone(at);
         }
         // The built-in controller may have removed both the Job and its entry before this actor saw either.
-        let last = self.status.last_schedule_time.filter(|_| self.is_beside_built_in());
+        let last = self.status.last_schedule_time().filter(|_| self.is_beside_built_in());
         if let Some(job) = last
             .and_then(|at| self.cache.last_state(&self.job_key(&RunId::Scheduled(at))))
             .filter(|job| self.controls(job))
@@ -204,8 +205,8 @@ impl Reconcile<'_> {
     /// The scheduled time in the name of an active Job. The name has only the minute; the ledger may know the second.
     pub(super) fn scheduled_time(&self, entry: &ObjectReference) -> Option<WallTime> {
         let minute = RunId::minute_in(&self.base, &entry.name)?;
-        let mut known = self.memory.runs.active().chain(self.status.last_schedule_time);
+        let mut known = self.memory.runs.active().chain(self.status.last_schedule_time());
         let at = known.find(|at| unix_minutes(*at) == unix_minutes(minute)).unwrap_or(minute);
-        Some(at).filter(|at| Some(*at) <= self.status.last_schedule_time)
+        Some(at).filter(|at| Some(*at) <= self.status.last_schedule_time())
     }
 }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{Reconcile, Task, cronjob_of};
-use crate::model::{ApiFailure, CronJobStatus, HISTORY_ANNOTATION, History, Role, StoredHistory};
+use crate::model::{ApiFailure, HISTORY_ANNOTATION, History, Role, StoredHistory};
 use crate::plan::{CronJobObject, fingerprint};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
@@ -25,9 +25,9 @@ impl Reconcile<'_> {
         if runs.unpersisted_active().is_some_and(|at| runs.needs_lookup(at)) {
             // The reconcile failed before it looked up the run's Job. Advancing `lastScheduleTime` without an entry in
             // `status.active` would make the run look finished.
-            self.status.last_schedule_time = self.base.status.last_schedule_time;
+            self.status.withhold_starts(&self.base.status);
         }
-        let task = match self.changed {
+        let task = match self.status.is_changed() {
             true if self.profile.status_takes_annotations => Task::WriteStatus(self.history_snapshot()),
             true => Task::WriteStatus(None),
             false => Task::WriteHistory,
@@ -52,7 +52,7 @@ impl Reconcile<'_> {
     }
 
     pub(super) fn write_status(&self, history: Option<Arc<History>>) -> ReconcileRequest {
-        let status = CronJobStatus { active: self.active.to_vec(), ..self.status };
+        let status = self.status.to_status();
         ReconcileRequest::PatchStatus { base: self.base.cronjob.clone(), status, history }
     }
 
@@ -71,7 +71,7 @@ impl Reconcile<'_> {
                 if failure.is_conflict() {
                     self.memory.conflicted = self.cached_version();
                 }
-                self.memory.writes.on_unwritten_success(self.status.last_successful_time);
+                self.memory.writes.on_unwritten_success(self.status.last_successful_time());
                 if failure.is_withdrawn() {
                     return self.requeue_by(Some(self.time));
                 }

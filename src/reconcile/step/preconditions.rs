@@ -60,7 +60,7 @@ impl Reconcile<'_> {
     /// reconcile fails for as long as the Job exists.
     fn record_vanished_run(&mut self) {
         let vanished = self.cache.vanished(&self.base.uid).filter(|at| *at <= self.now);
-        if let Some(at) = vanished.filter(|at| self.status.last_schedule_time < Some(*at)) {
+        if let Some(at) = vanished.filter(|at| self.status.last_schedule_time() < Some(*at)) {
             self.mark_started(at);
             self.observe_gone(at);
         }
@@ -93,7 +93,7 @@ impl Reconcile<'_> {
     /// Warns in each reconcile if `lastScheduleTime` is in the future (rule `ahead-speaks`). As in the upstream
     /// controllers, no run starts before that time.
     fn report_status_ahead(&mut self) {
-        let Some(last) = self.status.last_schedule_time else { return };
+        let Some(last) = self.status.last_schedule_time() else { return };
         if last.signed_duration_since(self.now) > AHEAD_BY {
             let shown = last.format(RFC_3339);
             let message =

@@ -124,7 +124,7 @@ impl Reconcile<'_> {
     }
 
     fn records_start(&self) -> bool {
-        self.status.last_schedule_time > self.base.status.last_schedule_time
+        self.status.last_schedule_time() > self.base.status.last_schedule_time
     }
 
     /// Postpones the end of a wait, if necessary, so that a request has time to succeed.

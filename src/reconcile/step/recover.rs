@@ -142,8 +142,7 @@ impl Reconcile<'_> {
             schedule.follow(&self.cached, self.edit.as_deref(), self.local, self.now);
         }
         schedule.follow(&base, self.edit.as_deref(), self.local, self.now);
-        self.status.last_schedule_time = base.status.last_schedule_time;
-        self.status.last_successful_time = base.status.last_successful_time;
+        self.status.load_times(&base.status);
         self.keep_jitter();
     }
 }

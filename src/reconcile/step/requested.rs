@@ -112,7 +112,7 @@ impl Reconcile<'_> {
     pub(super) fn end_requested(&mut self) {
         for (run, at) in self.open_requested() {
             let names = run.names(&self.base);
-            if self.active.iter().all(|entry| names.iter().all(|name| **name != *entry.name)) {
+            if self.status.active().iter().all(|entry| names.iter().all(|name| **name != *entry.name)) {
                 let job = self.child_of(&run).or_else(|| self.cache.last_state(&self.job_key(&run)));
                 self.end_run(&run, at, job.as_deref(), None);
             }
@@ -148,7 +148,7 @@ impl Reconcile<'_> {
         let may_start = |run: &RunId| {
             let must_wait = match run.time() {
                 None => replaces && is_due,
-                Some(_) => is_due || replaces && !self.active.is_empty(),
+                Some(_) => is_due || replaces && !self.status.active().is_empty(),
             };
             self.progress_of(run).is_none_or(|progress| progress.active.len() < MOST_ACTIVE)
                 && (self.is_forced(run) || !must_wait && self.at_capacity().is_none())

@@ -58,7 +58,7 @@ impl Reconcile<'_> {
     /// Records the runs that were pending under the schedule before an edit, and that the edit dropped.
     pub(super) fn skip_replaced_schedule(&mut self) {
         let Some(old) = self.memory.schedule.take_replaced() else { return };
-        let old = old.after_run(self.status.last_schedule_time);
+        let old = old.after_run(self.status.last_schedule_time());
         // A time in the minute of the last run could not have started: its Job's name is taken.
         let Some(at) = old.newest().filter(|at| !old.is_taken(*at)) else { return };
         // The newest pending run still starts if the new schedule has its time too.
@@ -151,7 +151,7 @@ impl Reconcile<'_> {
         if self.base.spec.policy != Policy::Forbid {
             return self.at_capacity();
         }
-        let active = self.active.iter().find(|entry| self.scheduled_time(entry) < Some(at));
+        let active = self.status.active().iter().find(|entry| self.scheduled_time(entry) < Some(at));
         let job = active.map(|entry| Arc::from(&*entry.name)).or_else(|| {
             let run = self.memory.runs.journal.history().scheduled().find(|run| run.at < at && run.end() > Some(at))?;
             Some(job_name(&self.base.key.name, run.at).into())

@@ -38,7 +38,7 @@ impl Reconcile<'_> {
                 let uids = self.children.iter().map(|job| &job.uid);
                 let children: BTreeSet<&Uid> = uids.filter(|uid| self.is_active(uid)).collect();
                 let childless = |reference: &&ObjectReference| !children.contains(&reference.uid);
-                self.active.iter().filter(childless).cloned().map(Box::new).map(Task::Reference).collect()
+                self.status.active().iter().filter(childless).cloned().map(Box::new).map(Task::Reference).collect()
             }
         };
         for task in tasks.into_iter().rev() {
@@ -108,9 +108,14 @@ impl Reconcile<'_> {
         self.memory.writes.on_unwritten_success(job.completion_time.filter(|_| job.succeeded));
         // Next to the built-in controller, the deletion alone must not cause a status write (rule `no-empty-status`).
         // That controller has had its head start to update the status.
-        let is_unchanged = self.is_beside_built_in() && !self.changed && !self.is_active(&job.uid);
-        let result = self.on_deleted(job, response);
-        self.changed &= !is_unchanged;
+        let result = self.report_deletion(job, response).inspect(|()| {
+            self.memory.writes.on_deleted(&job.uid);
+            if self.is_beside_built_in() {
+                self.status.drop_if_listed(&job.uid);
+            } else {
+                self.status.drop_active(&job.uid);
+            }
+        });
         let Err(failure) = result else { return };
         if failure.is_withdrawn() {
             self.todo.retain(|task| !matches!(task, Task::DeleteOld(_)));
@@ -124,14 +129,6 @@ impl Reconcile<'_> {
         self.memory.cleanup.on_failed_deletion();
     }
 
-    /// Handles the response to a background deletion, and removes the Job from `active` if it is gone.
-    pub(super) fn on_deleted(&mut self, job: &Job, response: ReconcileResponse) -> Result<(), ApiFailure> {
-        self.report_deletion(job, response)?;
-        self.memory.writes.on_deleted(&job.uid);
-        self.drop_active(&job.uid);
-        Ok(())
-    }
-
     /// Rule `deleted-job-ends`: a run is over once its Pods have ended, even if a finalizer keeps its deleted Job.
     pub(super) fn drop_ended_jobs(&mut self) {
         for uid in std::mem::take(&mut self.ended_jobs) {
@@ -141,7 +138,7 @@ impl Reconcile<'_> {
             };
             if self.is_active(&uid) {
                 self.observe_deleted(&job, JobResult::Unknown);
-                self.drop_active(&uid);
+                self.status.drop_active(&uid);
             }
             self.children.retain(|job| job.uid != uid);
             self.memory.writes.on_deleted(&uid);
@@ -193,18 +190,15 @@ impl Reconcile<'_> {
     pub(super) fn on_job_finished(&mut self, job: &Job, finish: Finish) {
         self.observe_end(job);
         if self.is_active(&job.uid) {
-            self.drop_active(&job.uid);
+            self.status.drop_active(&job.uid);
             self.emit_upkeep(EventType::Normal, "SawCompletedJob", (self.profile.texts.saw_completed)(job, finish));
         }
-        let unrecorded = self.unrecorded_run(job, self.status.last_schedule_time);
+        let unrecorded = self.unrecorded_run(job, self.status.last_schedule_time());
         if let Some(at) = unrecorded.and_then(|_| self.own_run(job)) {
             self.mark_started(at);
         }
-        let last = self.status.last_successful_time;
-        // As upstream, an unset `lastSuccessfulTime` counts as changed even if the Job has no `completionTime`.
-        if job.succeeded && (last.is_none() || job.completion_time > last) {
-            self.status.last_successful_time = job.completion_time;
-            self.changed = true;
+        if job.succeeded {
+            self.status.record_success(job.completion_time);
         }
     }
 
@@ -274,7 +268,7 @@ impl Reconcile<'_> {
             },
             None => {
                 self.memory.writes.on_deleted(&job.uid);
-                if self.status.last_schedule_time < Some(at) {
+                if self.status.last_schedule_time() < Some(at) {
                     self.mark_started(at);
                     self.observe_gone(at);
                 }
@@ -308,28 +302,9 @@ impl Reconcile<'_> {
     /// Continues with the CronJob from a GET, and reapplies the status changes that this reconcile has made so far
     /// (rule `consistent-live-copy`).
     fn switch_to_live(&mut self, live: Arc<CronJobObject>) {
-        let earlier = self.status.clone();
-        let added = self.added();
-        let before = self.base.status.last_schedule_time;
+        let additions = self.status.additions_to(&self.base.status);
         self.set_base(live);
         self.list_active();
-        for uid in &self.dropped {
-            self.active.remove(uid);
-        }
-        self.status.last_successful_time = self.status.last_successful_time.max(earlier.last_successful_time);
-        if earlier.last_schedule_time > before {
-            self.status.last_schedule_time = self.status.last_schedule_time.max(earlier.last_schedule_time);
-        }
-        for reference in added {
-            if !self.active.holds(&reference.uid) {
-                self.active.push(reference);
-            }
-        }
-    }
-
-    /// The entries that this reconcile has added to `active`.
-    fn added(&self) -> Vec<ObjectReference> {
-        let original: BTreeSet<&Uid> = self.base.status.active.iter().map(|reference| &reference.uid).collect();
-        self.active.iter().filter(|reference| !original.contains(&reference.uid)).cloned().collect()
+        self.status.reapply(additions);
     }
 }
