@@ -1,10 +1,10 @@
 //! The decision logic of the CronJob controller, for both `batch/v1` and Volcano CronJobs.
 //!
 //! A reconcile is a state machine without I/O: it returns the next API request, the caller sends that request and
-//! passes in the response, and so on until the reconcile is done. Begin reading at `Reconcile` in `step.rs`. [`Step`]
-//! is its public wrapper ("step" in a public name means one reconcile), and [`Memory`] is the state that is kept from
-//! one reconcile of a CronJob to the next. The functions in `watch.rs`, such as [`on_cronjob_updated`], decide which
-//! keys a watch event enqueues.
+//! passes in the response, and so on until the reconcile is done. Begin reading at `phases` in `step/driver.rs`.
+//! [`Step`] is its public wrapper ("step" in a public name means one reconcile), and [`Memory`] is the state that is
+//! kept from one reconcile of a CronJob to the next. The functions in `watch.rs`, such as [`on_cronjob_updated`],
+//! decide which keys a watch event enqueues.
 //!
 //! The "upstream controllers" are the CronJob controllers of Kubernetes and of Volcano, which this one replaces. Where
 //! the two reconcile differently, the difference is data in `profile.rs`. Where they handle watch events differently,

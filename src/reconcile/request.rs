@@ -142,6 +142,10 @@ pub(crate) enum ReconcileRequest {
 }
 
 impl ReconcileRequest {
+    pub(super) fn delete(job: &Job, foreground: bool) -> Self {
+        Self::DeleteJob { key: job.key.clone(), uid: job.uid.clone(), foreground }
+    }
+
     /// Converts to the public form, without this project's metadata. `None` for a request that has no public form.
     pub(crate) fn into_call(self) -> Option<Call> {
         Some(match self {

@@ -1,9 +1,9 @@
 //! [`Reconcile`], one reconcile of one CronJob as a state machine. It returns an API request, takes the response, and
 //! so on until it is done.
 //!
-//! The remaining work is a queue of tasks. Begin reading at `Reconcile::prepare`, which plans them, and at `tasks.rs`,
-//! which dispatches each to a method in another submodule. A "child" is a Job that the CronJob controls. Comments cite
-//! the rules of `docs/parity.md`, which are the deviations from the upstream controllers.
+//! Begin reading at `phases` in `driver.rs`. Each phase is a type at the top of its file, above the methods that it
+//! calls. This file has [`ReconcileState`], which they share. A "child" is a Job that the CronJob controls. Comments
+//! cite the rules of `docs/parity.md`, which are the deviations from the upstream controllers.
 //!
 //! Invariants:
 //! - It does no I/O and reads no clock. All decisions use the same `now`.
@@ -18,6 +18,7 @@ mod backlog;
 mod coordination;
 mod create;
 mod deletion_budget;
+mod driver;
 mod dry_run;
 mod entries;
 mod history_handle;
@@ -26,6 +27,7 @@ mod limits;
 mod observed;
 mod outcomes;
 mod persist;
+mod phase;
 mod preconditions;
 mod priority;
 mod problems;
@@ -34,10 +36,8 @@ mod recover;
 mod requested;
 mod skips;
 mod status;
-mod tasks;
 mod upkeep;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
@@ -45,12 +45,13 @@ use chrono::TimeDelta;
 use self::backlog::Backlog;
 use self::deletion_budget::DeletionBudget;
 pub use self::deletion_budget::PORTION;
+pub(crate) use self::driver::Reconcile;
 pub(crate) use self::history_handle::HistoryHandle;
 pub(super) use self::lapse::Attendance;
 pub(super) use self::observed::GateState;
+use self::phase::Stop;
 pub(crate) use self::recheck::Present;
 use self::status::StatusDraft;
-use self::tasks::Task;
 use super::cache::JobCache;
 use super::call::{Outcome, StepError};
 use super::coordinator::Coordinator;
@@ -60,11 +61,10 @@ use super::ledger::Observation;
 use super::memory::Memory;
 use super::profile::{Profile, profile};
 use super::request::{
-    Context, CronJobValidity, Failover, HistorySize, Notice, Protection, ReconcileProgress, ReconcileReport,
-    ReconcileRequest, ReconcileResponse,
+    Context, CronJobValidity, Failover, HistorySize, Notice, Protection, ReconcileReport, ReconcileResponse,
 };
 use crate::model::{
-    ApiFailure, CronJob, CronJobSelector, EventContent, EventType, Flavor, History, Job, Reason, Role, RunResult, Uid,
+    ApiFailure, CronJob, CronJobSelector, EventContent, EventType, Flavor, History, Job, Role, RunResult, Uid,
     WallTime, unix_minutes,
 };
 use crate::plan::{Budget, Calendar, CronJobObject, Mistake, PendingRuns, Plan, RunId};
@@ -82,8 +82,8 @@ pub struct Settings {
     pub local_zone: Zone,
 }
 
-/// A reconcile in progress. Create it with [`begin`](Self::begin), then call [`advance`](Self::advance) repeatedly.
-pub(crate) struct Reconcile<'a> {
+/// What the phases of a reconcile know and record. It has none of their remaining work.
+struct ReconcileState<'a> {
     profile: &'static Profile,
     local: Zone,
     now: WallTime,
@@ -121,15 +121,10 @@ pub(crate) struct Reconcile<'a> {
     live: Option<Arc<CronJobObject>>,
     /// Limits how many Jobs beyond the history limits this reconcile deletes.
     deletion_budget: DeletionBudget,
-    /// Whether an active Job was deleted to make way for the run, under Replace.
-    has_replaced: bool,
     /// Whether the run was withdrawn by the last reconcile, and goes first.
     keeps_place: bool,
     /// Whether a write was left to a later reconcile.
     has_put_off: bool,
-    todo: VecDeque<Task>,
-    /// The task whose request is in flight.
-    awaiting: Option<Task>,
     /// Whether the upstream controller would requeue the CronJob for its next scheduled time.
     upstream_requeues: bool,
     outcome: Box<Outcome>,
@@ -137,12 +132,11 @@ pub(crate) struct Reconcile<'a> {
     validity: CronJobValidity,
 }
 
-impl<'a> Reconcile<'a> {
-    /// Begins to reconcile `cached`. Keep `memory` for the next reconcile of the same CronJob.
-    pub(crate) fn begin(
+impl<'a> ReconcileState<'a> {
+    fn new(
         settings: Settings,
         context: Context,
-        cached: Arc<CronJobObject>,
+        [cached, base]: [Arc<CronJobObject>; 2],
         cache: &'a dyn JobCache,
         memory: &'a mut Memory,
         now: WallTime,
@@ -163,14 +157,7 @@ impl<'a> Reconcile<'a> {
             queued_until,
             left_behind,
         } = context;
-        let newest = memory.newest(&cached, now);
-        let mut todo = VecDeque::new();
-        if newest.is_some() {
-            todo.extend(failover.filter(|_| !memory.recovered).map(Box::new).map(Task::Recover));
-            todo.extend([Task::Refresh, Task::Prepare]);
-        }
-        let base = newest.unwrap_or_else(|| cached.clone());
-        let mut reconcile = Self {
+        let mut state = Self {
             profile: profile(settings.flavor),
             local: settings.local_zone,
             now,
@@ -197,11 +184,8 @@ impl<'a> Reconcile<'a> {
             children: Vec::new(),
             live: None,
             deletion_budget: DeletionBudget::new(now),
-            has_replaced: false,
             keeps_place: std::mem::take(&mut memory.keeps_place),
             has_put_off: false,
-            todo,
-            awaiting: None,
             upstream_requeues: false,
             outcome: Box::default(),
             notices: Vec::new(),
@@ -210,85 +194,9 @@ impl<'a> Reconcile<'a> {
             base,
             memory,
         };
-        reconcile.check_chain();
-        reconcile.load_base();
-        reconcile
-    }
-
-    /// Queues the tasks for this controller's role.
-    fn prepare(&mut self) {
-        self.check_attendance();
-        match self.role() {
-            Role::Runs => return self.prepare_runs(),
-            Role::Observes => self.observe_only(),
-            Role::Unattended => self.report_unattended(),
-            Role::Ignores => self.ignore_cronjob(),
-        }
-        if let Some(job) = self.left_behind.take() {
-            self.todo.push_front(Task::RecordLost(job));
-        }
-    }
-
-    /// Collects the CronJob's Jobs, applies the writes that the caches do not show yet, and queues the remaining tasks.
-    fn prepare_runs(&mut self) {
-        self.memory.accept_reset(self.base.status.last_schedule_time, self.now);
-        if self.base.deleting && !self.profile.upkeep_while_deleting {
-            return;
-        }
-        let lacks_history = self.memory.runs.journal.is_blank();
-        let (children, never_cached) = self.memory.writes.children(self.cache, &self.base, self.now);
-        // Add what earlier reconciles could not write.
-        let (started, success) = (self.memory.started(), self.memory.writes.unwritten_success());
-        self.status.raise_times(started, success);
-        if let Some(at) = never_cached {
-            self.observe(at, Observation::Unconfirmed);
-        }
-        self.children = children.into_iter().filter(|job| is_child(job, &self.base, self.profile)).collect();
-        self.list_active();
-        self.list_unrecorded();
-        self.recover_requests();
-        // Record the outcomes of finished Jobs before the history limits delete any of them.
-        self.children.clone().iter().for_each(|job| self.observe_end(job));
-        self.drop_ended_jobs();
-        if lacks_history {
-            self.report_lost_pause();
-        }
-        self.todo.extend(self.profile.stages.iter().copied().map(Task::Stage));
-        self.todo.extend(self.memory.runs.lookups().map(RunId::Scheduled).map(Task::Lookup));
-        self.todo.extend([Task::FindOverdue, Task::RequestedRun, Task::ScheduledRun, Task::Assess, Task::Write]);
-    }
-
-    /// Takes the response to the previous request, if there was one. After [`ReconcileProgress::Done`], call
-    /// [`Self::finish`].
-    pub(crate) fn advance(&mut self, response: Option<ReconcileResponse>) -> ReconcileProgress {
-        if let Some(task) = self.awaiting.take() {
-            self.on_response(
-                task,
-                response.unwrap_or_else(|| ReconcileResponse::Deleted(Err(ApiFailure::no_answer()))),
-            );
-        }
-        while let Some(task) = self.todo.pop_front() {
-            if let Some(request) = self.start(&task) {
-                self.awaiting = Some(task);
-                return ReconcileProgress::Request(request);
-            }
-            if matches!(task, Task::Assess) {
-                return ReconcileProgress::Decided;
-            }
-        }
-        ReconcileProgress::Done
-    }
-
-    /// Like [`Self::advance`], but does not stop once the decisions are made. Returns `None` when the reconcile is
-    /// done.
-    pub(crate) fn next_request(&mut self, mut response: Option<ReconcileResponse>) -> Option<ReconcileRequest> {
-        loop {
-            match self.advance(response.take()) {
-                ReconcileProgress::Request(request) => return Some(request),
-                ReconcileProgress::Decided => {}
-                ReconcileProgress::Done => return None,
-            }
-        }
+        state.check_chain();
+        state.load_base();
+        state
     }
 
     fn role(&self) -> Role {
@@ -307,58 +215,20 @@ impl<'a> Reconcile<'a> {
         self.memory.runs.journal.history()
     }
 
-    pub(crate) fn set_time(&mut self, time: WallTime) {
-        self.time = time;
-        self.deletion_budget.set_time(time);
-    }
-
-    pub(crate) fn base(&self) -> &CronJobObject {
-        &self.base
-    }
-
-    /// The CronJob that this reconcile began with.
-    pub(crate) fn cached(&self) -> &CronJobObject {
-        &self.cached
-    }
-
-    /// Whether the concurrency policy, the `pool` annotation or the `after` annotation made the run wait.
-    pub(crate) fn was_held_back(&self, at: WallTime) -> bool {
-        let reasons = [Reason::Forbid, Reason::MaxActive, Reason::Pool, Reason::Dependency];
-        reasons.into_iter().any(|reason| self.memory.runs.was_blocked(at, reason))
-    }
-
     /// When the run scheduled at `at` is meant to start, which is later than `at` if the CronJob has jitter.
-    pub(crate) fn start_time(&self, at: WallTime) -> WallTime {
+    fn start_time(&self, at: WallTime) -> WallTime {
         self.plan.pending_runs().map_or(at, |pending_runs| pending_runs.start_time(at))
     }
 
-    pub(crate) fn take_events(&mut self) -> Vec<EventContent> {
-        std::mem::take(&mut self.outcome.events)
-    }
-
-    pub(crate) fn started(&self) -> Option<WallTime> {
-        self.memory.started()
-    }
-
-    /// The scheduled time for which this reconcile may still create a Job. Until it has chosen among several, this
-    /// is the newest.
-    pub(crate) fn pending_run(&self) -> Option<WallTime> {
-        // Search from the end: thousands of Jobs may come first.
-        for task in self.awaiting.iter().chain(self.todo.iter().rev()) {
-            match task {
-                Task::Create(RunId::Scheduled(at)) => return Some(*at),
-                Task::Prepare | Task::ScheduledRun if self.base.deleting || self.base.spec.suspend => return None,
-                Task::Prepare | Task::ScheduledRun => {
-                    return self.pending_runs()?.newest_due().filter(|at| Some(*at) > self.started());
-                }
-                _ => {}
-            }
+    /// The newest scheduled time that is due and has no run yet, unless the CronJob is suspended or being deleted.
+    fn due_run(&self) -> Option<WallTime> {
+        if self.base.deleting || self.base.spec.suspend {
+            return None;
         }
-        None
+        self.pending_runs()?.newest_due().filter(|at| Some(*at) > self.memory.started())
     }
 
-    /// Returns the result, including when to reconcile again.
-    pub(crate) fn finish(&mut self) -> ReconcileReport {
+    fn report(&mut self) -> ReconcileReport {
         self.note_if_caught_up();
         let mut outcome = std::mem::take(&mut *self.outcome);
         let pending_runs = self.valid_pending_runs();
@@ -419,21 +289,15 @@ impl<'a> Reconcile<'a> {
     }
 
     /// Ends the reconcile with an error. Changes to the status are still written (rule `status-always-written`).
-    fn fail(&mut self, error: StepError) {
+    fn fail(&mut self, error: StepError) -> Stop {
         self.outcome.error = Some(error);
-        self.stop();
+        Stop::Deciding
     }
 
-    /// Drops all remaining tasks except the final writes. For cases in which upstream does not requeue the CronJob.
-    fn stop(&mut self) {
-        self.todo.clear();
-        self.todo.extend([Task::Assess, Task::Write]);
-    }
-
-    /// Like [`Self::stop`], for cases in which upstream requeues for the next scheduled time. We requeue in both.
-    fn stop_with_timer(&mut self) {
+    /// [`Stop::Deciding`], for cases in which upstream requeues for the next scheduled time. We requeue in any case.
+    fn stop_with_timer(&mut self) -> Stop {
         self.upstream_requeues = true;
-        self.stop();
+        Stop::Deciding
     }
 
     fn emit(&mut self, event_type: EventType, reason: &'static str, message: String) {

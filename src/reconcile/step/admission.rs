@@ -2,24 +2,41 @@
 //! and the concurrency policy. A run that does not start is recorded as blocked or skipped.
 
 use super::backlog::LASTING_OVERLOAD;
-use super::{Reconcile, TOLERATED_DELAY, Task};
-use crate::model::{EventType, ObjectReference, Policy, Reason, SkipCause, WallTime, job_name};
+use super::create::Launch;
+use super::phase::{Flow, Next, Phase, Purpose};
+use super::{ReconcileState, TOLERATED_DELAY};
+use crate::model::{ObjectReference, Policy, Reason, SkipCause, WallTime, job_name};
 use crate::plan::{Budget, MissedRuns, PendingRuns, RunId};
 use crate::reconcile::ledger::Observation;
+use crate::reconcile::request::ReconcileResponse;
 use crate::schedule::{Missed, MissedKind};
 
-impl Reconcile<'_> {
-    /// Queues the creation of a Job for one of the `due` runs, or ends the reconcile if none may start.
-    pub(super) fn on_due(&mut self, pending_runs: &PendingRuns, due: Missed) {
-        match self.admit(pending_runs, due) {
-            Some(at) => {
-                self.todo.push_front(Task::Create(RunId::Scheduled(at)));
-                self.replace_active();
-            }
-            None => self.stop_with_timer(),
-        }
+/// The phase that starts the scheduled run, if one is due and may start.
+pub(super) struct StartScheduled(Launch);
+
+impl StartScheduled {
+    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Flow<Self> {
+        let (pending_runs, due) = state.check_preconditions()?;
+        let Some(at) = state.admit(&pending_runs, due) else { return Err(state.stop_with_timer()) };
+        Ok(Self(Launch::new(RunId::Scheduled(at), state.jobs_to_replace())))
+    }
+}
+
+impl Phase for StartScheduled {
+    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next> {
+        Ok(self.0.advance(state))
     }
 
+    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+        self.0.on_response(state, response)
+    }
+
+    fn purpose(&self) -> Purpose<'_> {
+        self.0.purpose()
+    }
+}
+
+impl ReconcileState<'_> {
     /// Returns the scheduled time of the run to start, and records what happens to the other pending runs.
     fn admit(&mut self, pending_runs: &PendingRuns, due: Missed) -> Option<WallTime> {
         let missed_runs = self.base.policy().missed_runs;
@@ -152,19 +169,5 @@ impl Reconcile<'_> {
         let name = job_name(&self.base.key.name, at);
         let is_its_job = |entry: &ObjectReference| *entry.name == *name && *entry.namespace == *self.base.key.namespace;
         self.status.active().iter().any(is_its_job) || self.status.last_schedule_time() >= Some(at)
-    }
-
-    /// Under Replace, queues a GET and a deletion for each Job that is active now, ahead of the other tasks (rule
-    /// `snapshot-iteration`).
-    pub(super) fn replace_active(&mut self) {
-        if self.base.spec.policy != Policy::Replace || self.status.active().is_empty() {
-            return;
-        }
-        if let Some((reason, message)) = self.profile.texts.replacing {
-            self.emit(EventType::Warning, reason, message.to_owned());
-        }
-        for entry in self.status.active().to_vec().into_iter().rev() {
-            self.todo.push_front(Task::Replace(Box::new(entry)));
-        }
     }
 }

@@ -8,7 +8,7 @@ use std::num::NonZeroU32;
 
 use chrono::TimeDelta;
 
-use super::{Reconcile, TOLERATED_DELAY};
+use super::{ReconcileState, TOLERATED_DELAY};
 use crate::model::{Reason, WallTime};
 use crate::plan::PendingRuns;
 use crate::reconcile::ledger::Observation;
@@ -38,7 +38,7 @@ impl Backlog {
     }
 }
 
-impl Reconcile<'_> {
+impl ReconcileState<'_> {
     /// Returns whether the run at `at` waits for a reconcile of the Job controller that was queued for `age` when the
     /// run became due, and records that.
     pub(super) fn waits_for_backlog(&mut self, pending_runs: &PendingRuns, at: WallTime, age: TimeDelta) -> bool {

@@ -7,13 +7,13 @@
 use chrono::SubsecRound;
 
 use super::outcomes::RFC_3339;
-use super::{Reconcile, ReconcileResponse};
+use super::{ReconcileResponse, ReconcileState};
 use crate::model::{EventType, Policy, Reason, SkipCause, WallTime};
 use crate::plan::{PREFIX, PendingRuns, QueuePosition, RunId};
 use crate::reconcile::coordinator::{Creation, PoolFull};
 use crate::reconcile::ledger::Observation;
 
-impl Reconcile<'_> {
+impl ReconcileState<'_> {
     /// Makes a missing upstream or a cycle an error of the plan.
     pub(super) fn check_chain(&mut self) {
         if let Some(broken) = self.coordinator.as_ref().and_then(|coordinator| coordinator.broken_chain(&self.base)) {

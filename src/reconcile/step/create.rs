@@ -1,10 +1,12 @@
 //! The part of a CronJob's reconcile that starts a run: deleting active Jobs under Replace, creating the Job, and
 //! handling the responses, including `AlreadyExists` and results that are unknown.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Reconcile, Task, is_child, job_of};
+use super::phase::{Flow, Next, Purpose, Starting, Stop};
+use super::{ReconcileState, is_child, job_of};
 use crate::model::{
     ApiFailure, EventType, Job, JobResult, KeepOutput, NewJob, ObjectKey, ObjectReference, Policy, Reason, RunResult,
     SkipCause, WallTime,
@@ -12,27 +14,121 @@ use crate::model::{
 use crate::plan::{RunId, load_zone};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
-use crate::reconcile::request::{Protection, ReconcileResponse};
+use crate::reconcile::request::{Protection, ReconcileRequest, ReconcileResponse};
 
 /// The retry interval for a creation whose name is taken by a Job that is not in the cache.
 const UNSEEN_JOB_RETRY: Duration = Duration::from_secs(10);
 
-impl Reconcile<'_> {
-    /// Handles the GET of an active Job that the run replaces. The Job is deleted only if this CronJob controls it,
+/// The requests that start one run, scheduled or requested. Under Replace, each active Job is read and then deleted.
+/// After that, the run's Job is created.
+pub(super) struct Launch {
+    run: RunId,
+    /// The entries of `status.active` whose Jobs are still to be replaced.
+    to_replace: VecDeque<ObjectReference>,
+    has_replaced: bool,
+    step: LaunchStep,
+}
+
+/// The request that is in flight, or is sent next.
+enum LaunchStep {
+    /// GET the first Job of `to_replace`.
+    ReadReplaced,
+    DeleteReplaced(Arc<Job>),
+    Create,
+    /// GET the Job that caused `AlreadyExists`.
+    ReadExisting,
+    /// Delete a Job that was created without our owner reference.
+    DeleteUnowned(Arc<Job>),
+    Done,
+}
+
+impl Launch {
+    pub(super) fn new(run: RunId, to_replace: Vec<ObjectReference>) -> Self {
+        Self { run, to_replace: to_replace.into(), has_replaced: false, step: LaunchStep::ReadReplaced }
+    }
+
+    pub(super) fn advance(&mut self, state: &mut ReconcileState<'_>) -> Next {
+        if matches!(self.step, LaunchStep::ReadReplaced) {
+            if let Some(entry) = self.to_replace.front() {
+                return Next::Request(ReconcileRequest::GetJob { key: state.key_of(entry) });
+            }
+            self.step = LaunchStep::Create;
+        }
+        Next::Request(match &self.step {
+            LaunchStep::DeleteReplaced(job) => ReconcileRequest::delete(job, state.base.policy().pool.is_some()),
+            LaunchStep::Create if !state.take_slot(&self.run) => return Next::Continue,
+            LaunchStep::Create => ReconcileRequest::CreateJob(Box::new(state.new_job(&self.run))),
+            LaunchStep::ReadExisting => ReconcileRequest::GetJob { key: state.job_key(&self.run) },
+            LaunchStep::DeleteUnowned(job) => ReconcileRequest::delete(job, false),
+            LaunchStep::ReadReplaced | LaunchStep::Done => return Next::Continue,
+        })
+    }
+
+    pub(super) fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+        let starting = Starting { run: &self.run, has_replaced: self.has_replaced };
+        self.step = match &self.step {
+            LaunchStep::ReadReplaced => {
+                let Some(entry) = self.to_replace.pop_front() else { return Ok(()) };
+                state.on_replaced_job(&entry, response)?.map_or(LaunchStep::ReadReplaced, LaunchStep::DeleteReplaced)
+            }
+            LaunchStep::DeleteReplaced(job) => {
+                state.on_replaced_deleted(starting, job, response)?;
+                self.has_replaced = true;
+                LaunchStep::ReadReplaced
+            }
+            LaunchStep::Create => state.on_created(starting, response)?,
+            LaunchStep::ReadExisting => {
+                match &self.run {
+                    RunId::Scheduled(at) => return Err(state.on_existing(*at, response)),
+                    run => state.on_requested_lookup(run, response)?,
+                }
+                LaunchStep::Done
+            }
+            LaunchStep::DeleteUnowned(_) => return Err(state.on_unowned_deleted()),
+            LaunchStep::Done => LaunchStep::Done,
+        };
+        Ok(())
+    }
+
+    pub(super) fn purpose(&self) -> Purpose<'_> {
+        let starting = Starting { run: &self.run, has_replaced: self.has_replaced };
+        match &self.step {
+            LaunchStep::ReadReplaced => Purpose::ReadReplaced(starting),
+            LaunchStep::DeleteReplaced(job) => Purpose::DeleteReplaced(starting, job),
+            LaunchStep::Create => Purpose::Create(starting),
+            LaunchStep::ReadExisting => Purpose::ReadExisting(starting),
+            LaunchStep::DeleteUnowned(_) | LaunchStep::Done => Purpose::Decision,
+        }
+    }
+}
+
+impl ReconcileState<'_> {
+    /// Under Replace, the entries of the Jobs that are active now (rule `snapshot-iteration`).
+    pub(super) fn jobs_to_replace(&mut self) -> Vec<ObjectReference> {
+        if self.base.spec.policy != Policy::Replace || self.status.active().is_empty() {
+            return Vec::new();
+        }
+        if let Some((reason, message)) = self.profile.texts.replacing {
+            self.emit(EventType::Warning, reason, message.to_owned());
+        }
+        self.status.active().to_vec()
+    }
+
+    /// Handles the GET of an active Job that the run replaces. It returns the Job only if this CronJob controls it,
     /// because any client that can write the status could have listed another owner's Job (rule `only-own-deleted`).
-    pub(super) fn on_replaced_job(&mut self, reference: &ObjectReference, response: ReconcileResponse) {
+    fn on_replaced_job(&mut self, reference: &ObjectReference, response: ReconcileResponse) -> Flow<Option<Arc<Job>>> {
         match job_of(response) {
             Ok(job) if !self.controls(&job) => {
                 self.report_stale_entry(format!("Active job {} is not of this CronJob, and not replaced", job.key));
                 self.observe_entry_gone(reference);
                 self.status.drop_active(&reference.uid);
             }
-            Ok(job) => self.todo.push_front(Task::DeleteReplaced(job)),
+            Ok(job) => return Ok(Some(job)),
             // The Job cannot be decoded, so its owner and state are unknown. Neither delete it nor start a run next to
             // it.
             Err(failure) if failure.is_unreadable() => {
                 self.report_unreadable(failure);
-                self.stop_with_timer();
+                return Err(self.stop_with_timer());
             }
             // A Job that is already gone counts as deleted (rule `delete-notfound-ok`).
             Err(failure) if failure.is_not_found() => {
@@ -42,32 +138,29 @@ impl Reconcile<'_> {
             }
             Err(failure) => {
                 self.emit(EventType::Warning, "FailedGet", format!("Get job: {}", failure.message));
-                self.fail(StepError::of(&failure));
+                return Err(self.fail(StepError::of(&failure)));
             }
         }
+        Ok(None)
     }
 
-    pub(super) fn on_replaced_deleted(&mut self, job: &Job, response: ReconcileResponse) {
+    fn on_replaced_deleted(&mut self, starting: Starting<'_>, job: &Job, response: ReconcileResponse) -> Flow {
         match self.report_deletion(job, response) {
             Ok(()) => {
                 self.memory.writes.on_deleted(&job.uid);
                 self.status.drop_active(&job.uid);
-                self.has_replaced = true;
                 self.observe_deleted(job, JobResult::Replaced);
+                Ok(())
             }
-            Err(failure) if failure.is_withdrawn() => {
-                if let Some(run) = self.starting_run().cloned() {
-                    self.decide_again(&run);
-                }
-            }
+            Err(failure) if failure.is_withdrawn() => Err(self.decide_again(starting)),
             Err(failure) => {
                 let text = format!("could not replace job {}", job.key).into();
-                self.fail(StepError { text, ..StepError::of(&failure) });
+                Err(self.fail(StepError { text, ..StepError::of(&failure) }))
             }
         }
     }
 
-    pub(super) fn new_job(&self, run: &RunId) -> NewJob {
+    fn new_job(&self, run: &RunId) -> NewJob {
         let (at, request) = (run.time().unwrap_or(self.now), self.request_of(run));
         // The annotation with the scheduled time uses UTC if `spec.timeZone` is unset, even if the schedule runs in
         // another zone.
@@ -90,50 +183,56 @@ impl Reconcile<'_> {
         ObjectKey::new(self.base.key.namespace.clone(), run.job_name(&self.base))
     }
 
-    /// Handles the response to the create request for `run`.
-    pub(super) fn on_created(&mut self, run: RunId, response: ReconcileResponse) {
+    /// Handles the response to the create request.
+    fn on_created(&mut self, starting: Starting<'_>, response: ReconcileResponse) -> Flow<LaunchStep> {
+        let run = starting.run;
         self.report_creation(&response);
-        let failure = match (job_of(response), &run) {
-            (Ok(job), RunId::Scheduled(at)) => return self.on_new_job(*at, job),
+        let failure = match (job_of(response), run) {
+            (Ok(job), RunId::Scheduled(at)) => return self.on_new_job(*at, job, starting.has_replaced),
             (Ok(job), RunId::Manual(id) | RunId::Backfill(id, _)) => {
                 self.emit(
                     EventType::Normal,
                     "SuccessfulCreate",
                     format!("Created job {} for request {id}", job.key.name),
                 );
-                self.record_requested(&run, &job);
-                return self.memory.writes.on_created(job, self.now);
+                self.record_requested(run, &job);
+                self.memory.writes.on_created(job, self.now);
+                return Ok(LaunchStep::Done);
             }
             // The request was not sent, because this replica is not the leader. The run has not failed: the next leader
             // starts it.
-            (Err(failure), _) if failure.is_withheld() => return self.fail(StepError::of(&failure)),
-            (Err(failure), _) if failure.is_withdrawn() => return self.decide_again(&run),
+            (Err(failure), _) if failure.is_withheld() => return Err(self.fail(StepError::of(&failure))),
+            (Err(failure), _) if failure.is_withdrawn() => return Err(self.decide_again(starting)),
             (Err(failure), _) => failure,
         };
         // After `AlreadyExists`, the Job may be this run's own until a GET shows otherwise: an earlier create request
         // may have been applied late.
         let is_unconfirmed = failure.may_have_created() || failure.is_already_exists();
         match run {
-            RunId::Scheduled(at) if is_unconfirmed => _ = self.observe(at, Observation::Unconfirmed),
+            RunId::Scheduled(at) if is_unconfirmed => _ = self.observe(*at, Observation::Unconfirmed),
             _ => self.memory.requests_confirmed &= !is_unconfirmed,
         }
-        match &run {
+        match run {
             _ if failure.is_already_exists() => {
                 self.outcome.results.extend(run.request().is_none().then_some(RunResult::AlreadyExists));
-                self.todo.push_front(Task::GetExisting(run));
+                Ok(LaunchStep::ReadExisting)
             }
-            RunId::Scheduled(at) => self.on_create_failed(*at, &failure),
+            RunId::Scheduled(at) => Err(self.on_create_failed(*at, &failure)),
             RunId::Manual(id) | RunId::Backfill(id, _) => {
                 let message = format!("Cannot create the Job for request {id}: {}", failure.message);
                 self.emit(EventType::Warning, "FailedCreate", message);
                 // The scheduled runs go on, unless the requested run may have got a Job after all.
                 let error = StepError::of(&failure);
-                if is_unconfirmed { self.fail(error) } else { self.outcome.left_over = Some(error) }
+                if is_unconfirmed {
+                    return Err(self.fail(error));
+                }
+                self.outcome.left_over = Some(error);
+                Ok(LaunchStep::Done)
             }
         }
     }
 
-    fn on_create_failed(&mut self, at: WallTime, failure: &ApiFailure) {
+    fn on_create_failed(&mut self, at: WallTime, failure: &ApiFailure) -> Stop {
         let texts = &self.profile.texts;
         if failure.namespace_terminating {
             if let Some(terminating) = texts.namespace_terminating {
@@ -162,33 +261,33 @@ impl Reconcile<'_> {
         } else {
             self.emit(EventType::Warning, "FailedCreate", message);
         }
-        self.fail(StepError::of(failure));
+        self.fail(StepError::of(failure))
     }
 
-    fn on_new_job(&mut self, at: WallTime, job: Arc<Job>) {
+    fn on_new_job(&mut self, at: WallTime, job: Arc<Job>, has_replaced: bool) -> Flow<LaunchStep> {
         if self.profile.checks_returned_owner && !self.controls(&job) {
             self.observe(at, Observation::Blocked(Reason::CreateFailed.into()));
-            return self.todo.push_front(Task::DeleteUnowned(job));
+            return Ok(LaunchStep::DeleteUnowned(job));
         }
         self.outcome.skew_s =
             job.creation_time.map(|created| created.signed_duration_since(self.start_time(at)).num_seconds());
         let key = &self.base.key;
         let message = (self.profile.texts.created)(&key.namespace, &key.name, &job.key.name);
         self.emit(EventType::Normal, "SuccessfulCreate", message);
-        self.count_result(if self.has_replaced { RunResult::Replaced } else { RunResult::Created });
-        self.record(at, job);
+        self.count_result(if has_replaced { RunResult::Replaced } else { RunResult::Created });
+        Err(self.record(at, job))
     }
 
     /// Fails the run whose Job was created without our owner reference, whether or not that Job could be deleted. The
     /// controller would never see it again.
-    pub(super) fn on_unowned_deleted(&mut self) {
+    fn on_unowned_deleted(&mut self) -> Stop {
         self.count_result(RunResult::Failed);
-        self.fail(StepError::new("created job missing owner reference", Retry::Backoff));
+        self.fail(StepError::new("created job missing owner reference", Retry::Backoff))
     }
 
     /// Handles the GET after `AlreadyExists`. The Job is either this CronJob's own, from an earlier start of the run
     /// that was not recorded, or it belongs to another owner.
-    pub(super) fn on_existing(&mut self, at: WallTime, response: ReconcileResponse) {
+    fn on_existing(&mut self, at: WallTime, response: ReconcileResponse) -> Stop {
         let job = match job_of(response) {
             Ok(job) => job,
             Err(failure) if failure.is_unreadable() => {
@@ -216,29 +315,32 @@ impl Reconcile<'_> {
             }
             return self.stop_with_timer();
         }
-        self.record(at, job);
+        self.record(at, job)
     }
 
     /// Handles the GET for a run that may have a Job, for example because its create request timed out or got a 5xx. No
     /// other run starts before that is known, or Forbid could overlook the Job. If the Job exists and is ours, it is
     /// recorded (rule `own-run-readopted`).
-    pub(super) fn on_lookup(&mut self, at: WallTime, response: ReconcileResponse) {
+    pub(super) fn on_lookup(&mut self, at: WallTime, response: ReconcileResponse) -> Flow {
         match job_of(response) {
             Ok(job) if is_child(&job, &self.base, self.profile) => self.recover_run(at, job),
-            Ok(_) => return self.mark_looked_up(at),
-            Err(failure) if failure.is_not_found() => return self.mark_looked_up(at),
             Err(failure) if failure.is_unreadable() => {
                 self.report_unreadable(failure);
                 // The Job cannot be decoded, so it cannot be listed in `status.active`, where Forbid and Replace would
                 // see it.
                 if self.base.spec.policy != Policy::Allow {
-                    return self.stop_with_timer();
+                    return Err(self.stop_with_timer());
                 }
                 self.mark_started(at);
             }
-            Err(failure) => return self.fail(StepError::of(&failure)),
+            Err(failure) if !failure.is_not_found() => return Err(self.fail(StepError::of(&failure))),
+            Ok(_) | Err(_) => {
+                self.mark_looked_up(at);
+                return Ok(());
+            }
         }
         self.on_found(at);
+        Ok(())
     }
 
     pub(super) fn on_found(&mut self, at: WallTime) {
@@ -290,9 +392,9 @@ impl Reconcile<'_> {
     }
 
     /// Records the Job of the run scheduled at `at` in the status, and ends the reconcile.
-    fn record(&mut self, at: WallTime, job: Arc<Job>) {
+    fn record(&mut self, at: WallTime, job: Arc<Job>) -> Stop {
         self.add_active(&job, at);
         self.memory.writes.on_created(job, self.now);
-        self.stop_with_timer();
+        self.stop_with_timer()
     }
 }

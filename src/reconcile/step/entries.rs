@@ -4,13 +4,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Reconcile, job_of};
+use super::phase::Flow;
+use super::{ReconcileState, job_of};
 use crate::model::{ApiFailure, EventType, Job, ObjectKey, ObjectReference, Uid};
 use crate::reconcile::call::StepError;
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 use crate::schedule::quote;
 
-impl Reconcile<'_> {
+impl ReconcileState<'_> {
     /// Initializes `active` from the status of `base`. Entries without a name or a uid are dropped, because a GET
     /// without a name would list all Jobs (rule `nameless-entry-dropped`).
     pub(super) fn list_active(&mut self) {
@@ -85,19 +86,23 @@ impl Reconcile<'_> {
 
     /// Handles the GET of an entry's Job. The entry is dropped if the Job is gone, or if a Job with another uid has its
     /// name (rule `same-name-other-uid`).
-    pub(super) fn on_referenced_job(&mut self, reference: &ObjectReference, response: ReconcileResponse) {
+    pub(super) fn on_referenced_job(&mut self, reference: &ObjectReference, response: ReconcileResponse) -> Flow {
         let found = match job_of(response) {
             Ok(job) => Some(job),
             Err(failure) if failure.is_not_found() => None,
             // The Job exists but cannot be decoded. Its entry stays, and the reconcile goes on (rule
             // `unreadable-job-stays`).
-            Err(failure) if failure.is_unreadable() => return self.report_unreadable(failure),
-            Err(failure) => return self.fail(StepError::of(&failure)),
+            Err(failure) if failure.is_unreadable() => {
+                self.report_unreadable(failure);
+                return Ok(());
+            }
+            Err(failure) => return Err(self.fail(StepError::of(&failure))),
         };
         match found.filter(|job| job.uid == reference.uid) {
             Some(job) => self.end_if_disowned(&job),
             None => self.drop_missing(reference),
         }
+        Ok(())
     }
 
     /// Rule `disowned-job-ends`: a run whose Job has lost its owner reference blocks other runs only until it finishes.

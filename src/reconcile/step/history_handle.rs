@@ -1,10 +1,10 @@
 //! [`HistoryHandle`], the restricted view of a reconcile that the monitor (`crate::monitor`) gets. Through it the
-//! monitor reads the CronJob and edits the run history annotation. It cannot reach the tasks, the status or the
+//! monitor reads the CronJob and edits the run history annotation. It cannot reach the phases, the status or the
 //! requests, so reporting cannot change a run.
 
 use std::sync::Arc;
 
-use super::Reconcile;
+use super::ReconcileState;
 use crate::model::{
     Blocked, CreateError, CronJob, FinishedRun, History, Job, Role, SkippedRuns, StoredHistory, WallTime,
 };
@@ -12,15 +12,13 @@ use crate::plan::{Calendar, CronJobObject};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::Notice;
 
-pub(crate) struct HistoryHandle<'r, 'a>(&'r mut Reconcile<'a>);
+pub(crate) struct HistoryHandle<'r, 'a>(&'r mut ReconcileState<'a>);
 
-impl<'a> Reconcile<'a> {
-    pub(crate) fn history_handle(&mut self) -> HistoryHandle<'_, 'a> {
-        HistoryHandle(self)
+impl<'r, 'a> HistoryHandle<'r, 'a> {
+    pub(super) fn new(state: &'r mut ReconcileState<'a>) -> Self {
+        Self(state)
     }
-}
 
-impl HistoryHandle<'_, '_> {
     /// When the reconcile began.
     pub(crate) fn now(&self) -> WallTime {
         self.0.now
@@ -47,7 +45,7 @@ impl HistoryHandle<'_, '_> {
 
     /// The CronJob with the status and the history that the reconcile is about to write.
     pub(crate) fn current(&self) -> CronJobObject {
-        let Reconcile { status, base, memory, cached, .. } = &*self.0;
+        let ReconcileState { status, base, memory, cached, .. } = &*self.0;
         let status = status.to_status();
         CronJobObject {
             cronjob: Arc::new(CronJob { status, ..CronJob::clone(base) }),

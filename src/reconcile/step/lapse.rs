@@ -6,7 +6,7 @@
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::{Reconcile, Task};
+use super::ReconcileState;
 use crate::model::{Adoption, Lapse, Role, WallTime};
 use crate::reconcile::request::CronJobValidity;
 
@@ -24,7 +24,7 @@ pub(in crate::reconcile) enum Attendance {
     ByAnother,
 }
 
-impl Reconcile<'_> {
+impl ReconcileState<'_> {
     /// Looks for signs that another installation runs the CronJob. Call it before the role is acted on.
     pub(super) fn check_attendance(&mut self) {
         if self.base.adoption != Adoption::Marked || self.role() == Role::Runs {
@@ -53,7 +53,8 @@ impl Reconcile<'_> {
 
     /// Prepares the reconcile of a CronJob whose runs no controller starts. The monitor sees it only once the lapse has
     /// lasted, so that neither a brief lapse nor another installation's CronJob changes an incident.
-    pub(super) fn report_unattended(&mut self) {
+    /// Returns whether it has.
+    pub(super) fn report_unattended(&mut self) -> bool {
         self.report_problems();
         self.memory.runs.forget_open();
         self.validity = CronJobValidity::Valid;
@@ -61,10 +62,8 @@ impl Reconcile<'_> {
         let announced_at = self.note_lapse() + Lapse::ANNOUNCED_AFTER;
         if self.now < announced_at {
             self.requeue_by(Some(announced_at));
-            self.todo = [Task::WriteHistory].into();
-        } else {
-            self.todo = [Task::Assess, Task::WriteHistory].into();
         }
+        self.now >= announced_at
     }
 
     /// Returns when the lapse began, and stores that if it is new.

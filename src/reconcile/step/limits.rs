@@ -5,16 +5,55 @@ use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::{Reconcile, Task, job_of};
+use super::phase::{Flow, Next, Phase, Purpose};
+use super::{ReconcileState, job_of};
 use crate::model::{Job, JobResult, StoredHistory, Uid, unix_minutes};
 use crate::plan::PREFIX;
 use crate::reconcile::call::StepError;
-use crate::reconcile::request::ReconcileResponse;
+use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
-impl Reconcile<'_> {
-    /// Plans the deletion of the active Jobs that exceed `max-duration`.
-    pub(super) fn find_overdue(&mut self) {
-        let Some(limit) = self.base.policy().max_duration else { return };
+/// The phase that deletes the Jobs which exceed `max-duration`. Each is read first, because it may have finished.
+pub(super) struct EnforceLimits {
+    /// The Jobs that are overdue according to the cache. The last is handled first.
+    overdue: Vec<Arc<Job>>,
+    /// The Job that a GET has shown to be overdue.
+    confirmed: Option<Arc<Job>>,
+}
+
+impl EnforceLimits {
+    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Self {
+        Self { overdue: state.find_overdue(), confirmed: None }
+    }
+}
+
+impl Phase for EnforceLimits {
+    fn advance(&mut self, _state: &mut ReconcileState<'_>) -> Flow<Next> {
+        Ok(match (&self.confirmed, self.overdue.last()) {
+            (Some(job), _) => Next::Request(ReconcileRequest::delete(job, true)),
+            (None, Some(job)) => Next::Request(ReconcileRequest::GetJob { key: job.key.clone() }),
+            (None, None) => Next::Continue,
+        })
+    }
+
+    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+        if let Some(job) = self.confirmed.take() {
+            state.on_overdue_deleted(&job, response);
+        } else if let Some(job) = self.overdue.pop() {
+            self.confirmed = state.on_overdue_checked(&job.uid, response);
+        }
+        Ok(())
+    }
+
+    fn purpose(&self) -> Purpose<'_> {
+        self.confirmed.as_deref().map_or(Purpose::Decision, Purpose::DeleteOverdue)
+    }
+}
+
+impl ReconcileState<'_> {
+    /// The active Jobs that exceed `max-duration`.
+    fn find_overdue(&mut self) -> Vec<Arc<Job>> {
+        let mut overdue = Vec::new();
+        let Some(limit) = self.base.policy().max_duration else { return overdue };
         for job in self.children.clone() {
             // A run is recorded before its Job is deleted, or a crash could repeat it.
             if !self.is_active(&job.uid) || !self.base.status.active.iter().any(|entry| entry.uid == job.uid) {
@@ -28,10 +67,11 @@ impl Reconcile<'_> {
             // Timestamps are rounded down to a second.
             let end = begin.and_then(|begin| begin.checked_add_signed(limit + TimeDelta::seconds(1)));
             match end.map(|end| self.job_status_stale_until().map_or(end, |until| until.max(end))) {
-                Some(end) if end <= self.now => self.todo.push_front(Task::CheckOverdue(job)),
+                Some(end) if end <= self.now => overdue.push(job),
                 end => self.requeue_by(end),
             }
         }
+        overdue
     }
 
     /// Whether `job` is being deleted and its run has an outcome. It stays active until its Pods have ended.
@@ -48,17 +88,19 @@ impl Reconcile<'_> {
     }
 
     /// Handles the GET that precedes the deletion of an overdue Job, which may have finished since the cache showed it.
-    pub(super) fn on_overdue_checked(&mut self, uid: &Uid, response: ReconcileResponse) {
+    /// Returns the Job if it is still to be deleted.
+    fn on_overdue_checked(&mut self, uid: &Uid, response: ReconcileResponse) -> Option<Arc<Job>> {
         match job_of(response) {
             Ok(job) if job.uid == *uid && job.finish.is_none() && self.controls(&job) && !self.is_stopping(&job) => {
-                self.todo.push_front(Task::DeleteOverdue(job));
+                return Some(job);
             }
             Err(failure) if !failure.is_not_found() => self.outcome.left_over = Some(StepError::of(&failure)),
             _ => {}
         }
+        None
     }
 
-    pub(super) fn on_overdue_deleted(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
+    fn on_overdue_deleted(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
         match self.report_deletion(job, response) {
             Ok(()) => {}
             Err(failure) if failure.is_withdrawn() => return self.requeue_by(Some(self.time)),

@@ -6,13 +6,15 @@
 //! (rule `observer-waits`). If a Job goes unrecorded all the same, this controller adds it to the status (rule
 //! `lost-job-recorded`).
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
 use super::dry_run::{UpstreamWrite, upstream_write};
-use super::{Reconcile, Settings, Task, cronjob_of, is_child};
-use crate::model::{CronJob, EventType, Job, WallTime};
+use super::phase::{Flow, Next, Phase, Purpose};
+use super::{ReconcileState, Settings, cronjob_of, is_child};
+use crate::model::{CronJob, EventType, Job, Role, WallTime};
 use crate::reconcile::request::{CronJobValidity, ReconcileRequest, ReconcileResponse};
 use crate::reconcile::unrecorded::{record_run, scheduled_run};
 
@@ -40,7 +42,40 @@ pub(in crate::reconcile) struct GateState {
     unrecorded_since: Option<WallTime>,
 }
 
-impl Reconcile<'_> {
+/// The phase that adds Jobs to the status of a CronJob that another controller runs, which lacks them because of us.
+pub(super) struct RecordLost(VecDeque<Arc<Job>>);
+
+impl RecordLost {
+    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Self {
+        let lost = if state.role() == Role::Observes { state.lost_job() } else { None };
+        Self(state.left_behind.take().into_iter().chain(lost).collect())
+    }
+}
+
+impl Phase for RecordLost {
+    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next> {
+        while let Some(job) = self.0.front() {
+            if let Some(request) = state.record_lost(job) {
+                return Ok(Next::Request(request));
+            }
+            self.0.pop_front();
+        }
+        Ok(Next::Continue)
+    }
+
+    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+        if let Some(job) = self.0.pop_front() {
+            state.on_lost_recorded(&job, response);
+        }
+        Ok(())
+    }
+
+    fn purpose(&self) -> Purpose<'_> {
+        Purpose::RecordLost
+    }
+}
+
+impl ReconcileState<'_> {
     /// Prepares the reconcile of an observed CronJob. It starts no run, and only lets the monitor update the run
     /// history.
     pub(super) fn observe_only(&mut self) {
@@ -52,10 +87,6 @@ impl Reconcile<'_> {
             let since = self.observation_start();
             let history = self.memory.runs.journal.edit_and_flush();
             (history.observed, history.paused) = (Some(since), None);
-        }
-        self.todo = [Task::Assess, Task::WriteHistory].into();
-        if let Some(job) = self.lost_job() {
-            self.todo.push_front(Task::RecordLost(job));
         }
     }
 
@@ -137,14 +168,14 @@ impl Reconcile<'_> {
 
     /// The status patch that records `job`. It does not wait at the gate, because without it the next run may overlap
     /// `job`.
-    pub(super) fn record_lost(&self, job: &Job) -> Option<ReconcileRequest> {
+    fn record_lost(&self, job: &Job) -> Option<ReconcileRequest> {
         let mut status = self.base.status.clone();
         let at = scheduled_run(&self.base, job).filter(|at| Some(*at) > status.last_schedule_time)?;
         record_run(&mut status, self.profile.flavor, job, at);
         Some(ReconcileRequest::PatchStatus { base: self.base.cronjob.clone(), status, history: None })
     }
 
-    pub(super) fn on_lost_recorded(&mut self, job: &Job, response: ReconcileResponse) {
+    fn on_lost_recorded(&mut self, job: &Job, response: ReconcileResponse) {
         let lost = format!("Job {}, which its controller did not record", job.key.name);
         match cronjob_of(response) {
             Ok(cronjob) => {
@@ -170,6 +201,7 @@ mod tests {
     use crate::reconcile::Memory;
     use crate::reconcile::fixtures::{Scenario, at, run};
     use crate::reconcile::request::Context;
+    use crate::reconcile::step::Reconcile;
     use crate::schedule::Zone;
 
     /// The first request of a reconcile, `after_s` seconds after the run was due.

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{Reconcile, is_child};
+use super::{ReconcileState, is_child};
 use crate::model::{
     EventContent, EventType, FinishedRun, Job, JobResult, ObjectReference, Reason, Role, RunRecord, RunResult,
     SkippedRuns, WallTime, unix_minutes,
@@ -17,7 +17,7 @@ use crate::schedule::{COUNTED, MissedCount};
 const MISS_TIME: &str = "%a, %d %b %Y %H:%M:%S %z";
 pub(super) const RFC_3339: &str = "%Y-%m-%dT%H:%M:%SZ";
 
-impl Reconcile<'_> {
+impl ReconcileState<'_> {
     /// Applies an observation to the ledger and reports the transition. Returns whether there was one.
     pub(super) fn observe(&mut self, at: WallTime, observation: Observation) -> bool {
         if matches!(

@@ -1,21 +1,69 @@
 //! The last requests of a CronJob's reconcile, which write the status and the run history annotation (rule
 //! `run-history`). Where the API allows it, one status patch carries both.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::{Reconcile, Task, cronjob_of};
+use super::phase::{Flow, Next, Phase, Purpose};
+use super::{ReconcileState, cronjob_of};
 use crate::model::{ApiFailure, HISTORY_ANNOTATION, History, Role, StoredHistory};
 use crate::plan::{CronJobObject, fingerprint};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
-impl Reconcile<'_> {
-    /// Queues the status write, or only the write of the run history if the status is unchanged.
-    pub(super) fn plan_writes(&mut self) {
+/// The last phase, in the state of its next request.
+pub(super) enum Write {
+    /// The status, with the run history if the API allows that.
+    StatusAndHistory(Arc<History>),
+    Status,
+    /// What no status write has carried.
+    History,
+    Done,
+}
+
+impl Write {
+    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Self {
+        state.prepare_writes();
+        if !state.status.is_changed() {
+            return Self::History;
+        }
+        let history = if state.profile.status_takes_annotations { state.history_snapshot() } else { None };
+        history.map_or(Self::Status, Self::StatusAndHistory)
+    }
+}
+
+impl Phase for Write {
+    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next> {
+        let request = match self {
+            Self::StatusAndHistory(history) => Some(state.write_status(Some(history.clone()))),
+            Self::Status => Some(state.write_status(None)),
+            Self::History => state.write_history(),
+            Self::Done => None,
+        };
+        Ok(request.map_or(Next::Continue, Next::Request))
+    }
+
+    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+        *self = match self {
+            Self::StatusAndHistory(_) => state.on_status_written(true, response),
+            Self::Status => state.on_status_written(false, response),
+            Self::History | Self::Done => {
+                state.on_history_written(response);
+                Self::Done
+            }
+        };
+        Ok(())
+    }
+
+    fn purpose(&self) -> Purpose<'_> {
+        if matches!(self, Self::History) { Purpose::WriteHistory } else { Purpose::WriteStatus }
+    }
+}
+
+impl ReconcileState<'_> {
+    fn prepare_writes(&mut self) {
         self.settle_queue();
         // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
-        (self.todo, self.children, self.live) = (VecDeque::with_capacity(1), Vec::new(), None);
+        (self.children, self.live) = (Vec::new(), None);
         // The CLI knows of a pause only from the stored history.
         let is_pause_stored = self.memory.runs.journal.history().paused == self.base.history.get().paused;
         if !self.requests_are_stored() || !is_pause_stored {
@@ -27,12 +75,6 @@ impl Reconcile<'_> {
             // `status.active` would make the run look finished.
             self.status.withhold_starts(&self.base.status);
         }
-        let task = match self.status.is_changed() {
-            true if self.profile.status_takes_annotations => Task::WriteStatus(self.history_snapshot()),
-            true => Task::WriteStatus(None),
-            false => Task::WriteHistory,
-        };
-        self.todo.push_back(task);
     }
 
     /// Copies the cutoff from the last edit of the schedule into the run history.
@@ -51,21 +93,20 @@ impl Reconcile<'_> {
         }
     }
 
-    pub(super) fn write_status(&self, history: Option<Arc<History>>) -> ReconcileRequest {
+    fn write_status(&self, history: Option<Arc<History>>) -> ReconcileRequest {
         let status = self.status.to_status();
         ReconcileRequest::PatchStatus { base: self.base.cronjob.clone(), status, history }
     }
 
-    pub(super) fn on_status_written(&mut self, with_history: bool, response: ReconcileResponse) {
+    /// Returns what to write next.
+    fn on_status_written(&mut self, with_history: bool, response: ReconcileResponse) -> Write {
         match cronjob_of(response) {
             Ok(cronjob) => {
                 self.on_patched(cronjob, with_history);
-                if !self.has_delayed_next_run() {
-                    self.todo.push_back(Task::WriteHistory);
-                }
+                if self.has_delayed_next_run() { Write::Done } else { Write::History }
             }
             // The annotation may be the cause, and must never keep the status from being written.
-            Err(failure) if with_history && failure.is_permanent() => self.todo.push_back(Task::WriteStatus(None)),
+            Err(failure) if with_history && failure.is_permanent() => Write::Status,
             Err(failure) => {
                 self.on_patch_failed(&failure);
                 if failure.is_conflict() {
@@ -73,16 +114,18 @@ impl Reconcile<'_> {
                 }
                 self.memory.writes.on_unwritten_success(self.status.last_successful_time());
                 if failure.is_withdrawn() {
-                    return self.requeue_by(Some(self.time));
+                    self.requeue_by(Some(self.time));
+                    return Write::Done;
                 }
                 let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
                 self.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
+                Write::Done
             }
         }
     }
 
     /// Returns a patch for changes of the run history that no status write has carried.
-    pub(super) fn write_history(&mut self) -> Option<ReconcileRequest> {
+    fn write_history(&mut self) -> Option<ReconcileRequest> {
         self.memory.runs.journal.trim(History::KEPT);
         if !self.memory.runs.journal.needs_write() {
             return None;
@@ -94,7 +137,7 @@ impl Reconcile<'_> {
         Some(ReconcileRequest::PatchHistory { history, base: self.base.cronjob.clone() })
     }
 
-    pub(super) fn on_history_written(&mut self, response: ReconcileResponse) {
+    fn on_history_written(&mut self, response: ReconcileResponse) {
         match cronjob_of(response) {
             Ok(cronjob) => self.on_patched(cronjob, true),
             Err(failure) if failure.is_permanent() => self.on_history_rejected(&failure.message),

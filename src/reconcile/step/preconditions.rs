@@ -3,24 +3,26 @@
 
 use chrono::TimeDelta;
 
-use super::Reconcile;
+use super::ReconcileState;
 use super::outcomes::RFC_3339;
+use super::phase::{Flow, Stop};
 use crate::model::{EventType, InvalidReason, Reason};
 use crate::plan::{InvalidSchedule, PendingRuns, RunHold};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::CronJobValidity;
-use crate::schedule::quote;
+use crate::schedule::{Missed, quote};
 
 /// `lastScheduleTime` may be this far in the future without a Warning.
 const AHEAD_BY: TimeDelta = TimeDelta::minutes(1);
 
-impl Reconcile<'_> {
-    /// Runs the checks in order. The first that fails ends the reconcile, except for the final writes.
-    pub(super) fn decide_scheduled_run(&mut self) {
+impl ReconcileState<'_> {
+    /// Runs the checks in order, and returns the pending runs with those that are due. The first check that fails ends
+    /// the reconcile, except for the final writes.
+    pub(super) fn check_preconditions(&mut self) -> Flow<(PendingRuns, Missed)> {
         self.validity = CronJobValidity::Valid;
         if self.base.deleting {
-            return self.stop();
+            return Err(Stop::Deciding);
         }
         self.record_vanished_run();
         self.observe_unlisted();
@@ -34,24 +36,24 @@ impl Reconcile<'_> {
         let bad_zone =
             invalid.filter(|error| matches!(error, InvalidSchedule::Zone { .. }) && self.profile.zone_before_suspend);
         match bad_zone.map(RunHold::Schedule).or(self.plan.hold()) {
-            Some(RunHold::Suspended) => return self.hold(Reason::Suspended),
-            Some(RunHold::PolicyProblem(_)) => return self.hold(Reason::InvalidAnnotation),
-            Some(RunHold::Schedule(invalid)) => return self.report_invalid(invalid.clone()),
+            Some(RunHold::Suspended) => return Err(self.hold(Reason::Suspended)),
+            Some(RunHold::PolicyProblem(_)) => return Err(self.hold(Reason::InvalidAnnotation)),
+            Some(RunHold::Schedule(invalid)) => return Err(self.report_invalid(invalid.clone())),
             // `admission.rs` handles a pause after failures: it skips the runs one by one, and also knows of a pause
             // that is not stored yet.
             Some(RunHold::Deleting | RunHold::Failures) | None => {}
         }
-        let Some(pending_runs) = self.pending_runs() else { return };
+        let pending_runs = self.pending_runs().ok_or(Stop::Deciding)?;
         self.report_zone_in_schedule();
         self.report_status_ahead();
         self.report_taken_minutes(&pending_runs);
         match pending_runs.due() {
-            Ok(due) => self.on_due(&pending_runs, due),
+            Ok(due) => Ok((pending_runs, due)),
             Err(never) => {
                 let error = never.to_string();
                 let message = (self.profile.texts.never_fires)(&self.base.spec.schedule, &error);
                 self.emit(EventType::Warning, "InvalidSchedule", message);
-                self.on_bad_input(CronJobValidity::NeverDue, error);
+                Err(self.on_bad_input(CronJobValidity::NeverDue, error))
             }
         }
     }
@@ -67,18 +69,18 @@ impl Reconcile<'_> {
     }
 
     /// Emits the Warning for an invalid time zone or schedule (rules `bad-schedule-speaks` and `no-parser-panic`).
-    fn report_invalid(&mut self, invalid: InvalidSchedule) {
+    fn report_invalid(&mut self, invalid: InvalidSchedule) -> Stop {
         match invalid {
             InvalidSchedule::Zone { name, source } => {
                 let (reason, message) = (self.profile.texts.bad_zone)(&name, &source.to_string());
                 self.emit(EventType::Warning, reason, message);
-                self.on_bad_input(CronJobValidity::Invalid(InvalidReason::TimeZone), source.to_string());
+                self.on_bad_input(CronJobValidity::Invalid(InvalidReason::TimeZone), source.to_string())
             }
             InvalidSchedule::Schedule { text, source } => {
                 self.report_zone_in_schedule();
                 let message = format!("unparseable schedule: {} : {source}", quote(&text));
                 self.emit(EventType::Warning, "UnparseableSchedule", message);
-                self.on_bad_input(CronJobValidity::Invalid(InvalidReason::Schedule), source.to_string());
+                self.on_bad_input(CronJobValidity::Invalid(InvalidReason::Schedule), source.to_string())
             }
         }
     }
@@ -117,24 +119,20 @@ impl Reconcile<'_> {
     }
 
     /// Ends the reconcile for an invalid time zone or schedule. Only an edit can fix that, so there is no retry.
-    fn on_bad_input(&mut self, validity: CronJobValidity, error: String) {
+    fn on_bad_input(&mut self, validity: CronJobValidity, error: String) -> Stop {
         self.validity = validity;
-        if self.profile.bad_input_is_error {
-            self.fail(StepError::new(error, Retry::NextEdit));
-        } else {
-            self.stop();
-        }
+        if self.profile.bad_input_is_error { self.fail(StepError::new(error, Retry::NextEdit)) } else { Stop::Deciding }
     }
 
     /// Ends the reconcile without starting a run, and records since when runs are held for `reason`. When the hold
     /// ends, the runs that it affected are recorded as one skipped range.
-    fn hold(&mut self, reason: Reason) {
+    fn hold(&mut self, reason: Reason) -> Stop {
         let blocked = self.memory.runs.journal.history().blocked.as_ref();
         if blocked.is_none_or(|blocked| blocked.cause.reason != reason)
             && let Some(at) = self.first_unsettled()
         {
             self.observe(at, Observation::Blocked(reason.into()));
         }
-        self.stop();
+        Stop::Deciding
     }
 }

@@ -1,67 +1,43 @@
 //! When each request of a reconcile is needed, its position among the creates, and when it is withdrawn.
 
 use super::backlog::{LASTING_OVERLOAD, shifted};
-use super::{Reconcile, TOLERATED_DELAY, Task, observed};
+use super::phase::{Purpose, Starting};
+use super::{ReconcileState, TOLERATED_DELAY, observed};
 use crate::model::{Role, WallTime};
 use crate::plan::RunId;
 use crate::reconcile::request::{Expiry, Priority, Protection, Rank};
 
-impl Reconcile<'_> {
-    /// The priority of the request that [`Self::advance`] returned last.
-    pub(crate) fn priority(&self) -> Priority {
-        let Some(task) = &self.awaiting else { return Priority::default() };
-        match task {
-            Task::Create(run) => Priority { send_by: self.deadline_of_create(run), ..self.for_start_of(run) },
-            Task::Replace(_) | Task::DeleteReplaced(_) => {
-                self.starting_run().map_or_else(|| self.before_decision(), |run| self.for_start_of(run))
+impl ReconcileState<'_> {
+    /// The priority of a request. `pending_run` is the scheduled time for which a Job may still be created.
+    pub(super) fn priority(&self, purpose: Purpose<'_>, pending_run: impl Fn() -> Option<WallTime>) -> Priority {
+        match purpose {
+            Purpose::Create(starting) => {
+                Priority { send_by: self.deadline_of_create(starting), ..self.for_start_of(starting) }
             }
-            Task::ConfirmRequest(run) | Task::GetExisting(run) => self.for_start_of(run),
+            Purpose::ReadReplaced(starting)
+            | Purpose::DeleteReplaced(starting, _)
+            | Purpose::ReadExisting(starting) => self.for_start_of(starting),
+            Purpose::Confirm(run) => self.for_start_of(Starting::new(run)),
             // Until this is written, a crash or another controller could repeat the run.
-            Task::RecordLost(_) => Priority::at_once(Rank::First),
-            Task::WriteStatus(_) if self.protection == Protection::RecordAtOnce && self.records_start() => {
+            Purpose::RecordLost => Priority::at_once(Rank::First),
+            Purpose::WriteStatus if self.protection == Protection::RecordAtOnce && self.records_start() => {
                 Priority::at_once(Rank::First)
             }
-            Task::WriteStatus(_) => {
+            Purpose::WriteStatus => {
                 let expiry = self.status_write_expiry().map(Expiry::At);
                 Priority { expiry, ..self.for_upkeep(self.is_beside_built_in()) }
             }
-            Task::WriteHistory => self.for_history(),
-            Task::DeleteOld(_) => self.for_old_job(),
-            Task::Refresh => Priority { expiry: Some(Expiry::NewVersion), ..self.before_decision() },
-            Task::Recover(_)
-            | Task::Child { .. }
-            | Task::CheckUnlisted(_)
-            | Task::Reference(_)
-            | Task::Lookup(_)
-            | Task::CheckOverdue(_)
-            | Task::DeleteOverdue(_)
-            | Task::DeleteUnowned(_) => self.before_decision(),
-            // These send no request.
-            Task::Prepare
-            | Task::Stage(_)
-            | Task::FindOverdue
-            | Task::RequestedRun
-            | Task::ScheduledRun
-            | Task::Assess
-            | Task::Write => Priority::default(),
+            Purpose::WriteHistory => self.for_history(),
+            Purpose::DeleteOld { is_last } => self.for_old_job(pending_run(), is_last),
+            Purpose::Refresh => Priority { expiry: Some(Expiry::NewVersion), ..self.before_decision(pending_run()) },
+            Purpose::Decision | Purpose::DeleteOverdue(_) => self.before_decision(pending_run()),
         }
     }
 
-    /// Whether the request deletes a Job that the next create replaces.
-    pub(crate) fn precedes_create(&self) -> bool {
-        matches!(self.awaiting, Some(Task::DeleteReplaced(_)))
-    }
-
-    /// The run that this reconcile has decided to start, until the response to its create arrives.
-    pub(super) fn starting_run(&self) -> Option<&RunId> {
-        let mut tasks = self.awaiting.iter().chain(&self.todo);
-        tasks.find_map(|task| if let Task::Create(run) = task { Some(run) } else { None })
-    }
-
-    /// When it is too late to request the Job of `run`. A run that has already replaced a Job starts regardless.
-    pub(super) fn deadline_of_create(&self, run: &RunId) -> Option<WallTime> {
-        match run {
-            RunId::Scheduled(at) if !self.has_replaced => self.plan.pending_runs().ok()?.deadline_of(*at),
+    /// When it is too late to request the Job of a run. One that has already replaced a Job starts regardless.
+    pub(super) fn deadline_of_create(&self, starting: Starting<'_>) -> Option<WallTime> {
+        match starting.run {
+            RunId::Scheduled(at) if !starting.has_replaced => self.plan.pending_runs().ok()?.deadline_of(*at),
             _ => None,
         }
     }
@@ -71,19 +47,19 @@ impl Reconcile<'_> {
     fn rank_of(&self, run: &RunId) -> Rank {
         let due = if let RunId::Scheduled(at) = run { self.start_time(*at) } else { self.now };
         let latest = shifted(due, LASTING_OVERLOAD);
-        Rank::Run(self.deadline_of_create(run).map_or(latest, |deadline| deadline.min(latest)))
+        Rank::Run(self.deadline_of_create(Starting::new(run)).map_or(latest, |deadline| deadline.min(latest)))
     }
 
-    fn for_start_of(&self, run: &RunId) -> Priority {
-        let has_had_its_turn = self.keeps_place || self.has_replaced;
-        Priority::at_once(if has_had_its_turn { Rank::First } else { self.rank_of(run) })
+    fn for_start_of(&self, starting: Starting<'_>) -> Priority {
+        let has_had_its_turn = self.keeps_place || starting.has_replaced;
+        Priority::at_once(if has_had_its_turn { Rank::First } else { self.rank_of(starting.run) })
     }
 
     /// For a request without which the reconcile cannot decide. It is needed when the next run is.
-    fn before_decision(&self) -> Priority {
-        let due_run = self.pending_run().map(RunId::Scheduled);
+    fn before_decision(&self, pending_run: Option<WallTime>) -> Priority {
+        let due_run = pending_run.map(RunId::Scheduled);
         if let Some(run) = due_run.as_ref().or(self.requested.first()) {
-            return self.for_start_of(run);
+            return self.for_start_of(Starting::new(run));
         }
         let needed_at = self.first_due();
         Priority { needed_at, rank: needed_at.map_or(Rank::Upkeep, Rank::Run), ..Priority::default() }
@@ -96,9 +72,8 @@ impl Reconcile<'_> {
         Priority { needed_at: if is_needed_now { Priority::AT_ONCE } else { self.first_due() }, ..Priority::default() }
     }
 
-    fn for_old_job(&self) -> Priority {
-        let Some(at) = self.pending_run() else {
-            let is_last = !matches!(self.todo.front(), Some(Task::DeleteOld(_)));
+    fn for_old_job(&self, pending_run: Option<WallTime>, is_last: bool) -> Priority {
+        let Some(at) = pending_run else {
             let expiry = self.first_due().map(|due| Expiry::At(self.not_at_once(due)));
             return Priority { expiry, ..self.for_upkeep(self.is_beside_built_in() && is_last) };
         };

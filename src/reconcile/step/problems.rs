@@ -6,7 +6,7 @@ use std::hash::BuildHasher;
 use chrono::TimeDelta;
 use rustc_hash::FxBuildHasher;
 
-use super::Reconcile;
+use super::ReconcileState;
 use crate::model::{Adoption, Role};
 use crate::plan::{PREFIX, PolicyProblem, ProblemKind};
 use crate::reconcile::edits::ScheduleState;
@@ -17,13 +17,12 @@ use crate::reconcile::request::CronJobValidity;
 const REPEAT: TimeDelta = TimeDelta::minutes(50);
 const MOST_WARNINGS: usize = 5;
 
-impl Reconcile<'_> {
+impl ReconcileState<'_> {
     /// Leaves the CronJob to the built-in controller, and forgets its runs, whose state would become outdated.
     pub(super) fn ignore_cronjob(&mut self) {
         self.report_problems();
         (self.memory.runs, self.memory.schedule) = (RunLedger::default(), ScheduleState::default());
         self.validity = CronJobValidity::Valid;
-        self.todo.clear();
     }
 
     /// Emits the Warnings if the problems have changed, or if they were last emitted in an earlier [`REPEAT`] period.

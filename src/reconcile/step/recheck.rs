@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use super::{Reconcile, Task};
+use super::ReconcileState;
+use super::phase::{Purpose, Starting, Stop};
 use crate::model::{Job, Reason, WallTime};
 use crate::plan::{Calendar, CronJobObject, RunId};
 use crate::reconcile::ledger::Observation;
@@ -17,36 +18,37 @@ pub(crate) struct Present {
     pub(crate) is_stopping: bool,
 }
 
-impl Reconcile<'_> {
-    /// Whether the decision behind the request that [`Self::advance`] returned last still stands.
-    pub(crate) fn stands(&self, present: &Present) -> bool {
-        let may_start = || self.starting_run().is_some_and(|run| self.may_still_start(run, present));
+impl ReconcileState<'_> {
+    /// Whether the decision behind a request still stands.
+    pub(super) fn stands(&self, purpose: Purpose<'_>, present: &Present) -> bool {
         let may_delete = || !present.is_stopping && self.asks_for_the_same(present);
-        match &self.awaiting {
-            Some(Task::Create(_)) => may_start(),
-            Some(Task::DeleteReplaced(job)) => may_start() && !self.has_finished_since(job),
-            Some(Task::DeleteOverdue(job)) => may_delete() && !self.has_finished_since(job),
-            Some(Task::DeleteOld(_)) => may_delete(),
+        match purpose {
+            Purpose::Create(starting) => self.may_still_start(starting, present),
+            Purpose::DeleteReplaced(starting, job) => {
+                self.may_still_start(starting, present) && !self.has_finished_since(job)
+            }
+            Purpose::DeleteOverdue(job) => may_delete() && !self.has_finished_since(job),
+            Purpose::DeleteOld { .. } => may_delete(),
             _ => true,
         }
     }
 
-    fn may_still_start(&self, run: &RunId, present: &Present) -> bool {
+    fn may_still_start(&self, starting: Starting<'_>, present: &Present) -> bool {
         // A run that has replaced a Job is not left to the next leader, for which it may be too late.
-        if present.is_stopping && !self.has_replaced {
+        if present.is_stopping && !starting.has_replaced {
             return false;
         }
         if !self.asks_for_the_same(present) || present.calendar.as_ref() != self.plan.calendar() {
             return false;
         }
-        let RunId::Scheduled(at) = run else { return true };
+        let RunId::Scheduled(at) = starting.run else { return true };
         let is_recorded = self.changed_cronjob(present).is_some_and(|new| new.status.last_schedule_time >= Some(*at));
         let is_frozen = self.plan.pending_runs().is_ok_and(|pending_runs| pending_runs.is_frozen(present.time));
-        !is_recorded && !is_frozen && !self.is_too_late(run, present.time)
+        !is_recorded && !is_frozen && !self.is_too_late(starting, present.time)
     }
 
-    fn is_too_late(&self, run: &RunId, time: WallTime) -> bool {
-        self.deadline_of_create(run).is_some_and(|deadline| deadline <= time)
+    fn is_too_late(&self, starting: Starting<'_>, time: WallTime) -> bool {
+        self.deadline_of_create(starting).is_some_and(|deadline| deadline <= time)
     }
 
     /// Whether the CronJob exists, and differs from `base` at most in what does not affect a decision, such as its
@@ -67,16 +69,16 @@ impl Reconcile<'_> {
         job.finish.is_none() && self.cache.get(&job.key).is_some_and(|new| new.uid == job.uid && new.finish.is_some())
     }
 
-    /// Ends the reconcile after the start of `run` was withdrawn. The next one decides again, and does the writes.
-    pub(super) fn decide_again(&mut self, run: &RunId) {
-        match run {
-            RunId::Scheduled(at) if self.is_too_late(run, self.time) => {
+    /// Ends the reconcile after the start of a run was withdrawn. The next one decides again, and does the writes.
+    pub(super) fn decide_again(&mut self, starting: Starting<'_>) -> Stop {
+        match starting.run {
+            RunId::Scheduled(at) if self.is_too_late(starting, self.time) => {
                 self.observe(*at, Observation::Blocked(Reason::Backlog.into()));
             }
             _ => self.memory.keeps_place = true,
         }
-        self.todo.clear();
         self.has_put_off = true;
         self.requeue_by(Some(self.time));
+        Stop::Everything
     }
 }

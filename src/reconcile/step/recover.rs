@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::{Reconcile, cronjob_of};
+use super::phase::{Flow, Next, Phase, Purpose, Stop};
+use super::{ReconcileState, cronjob_of};
 use crate::model::{Policy, Reason, Role, WallTime, unix_minutes};
 use crate::plan::{Budget, CronJobObject, PendingRuns, stable_hash};
 use crate::reconcile::call::{Retry, StepError};
@@ -20,10 +21,53 @@ const RECENT_LOOKUPS: usize = 3;
 /// A CronJob with pending runs that is first reconciled later than this after a failover was resumed or created since.
 const RECOVERED_WITHIN: TimeDelta = TimeDelta::minutes(1);
 
-impl Reconcile<'_> {
+/// The first phase. It reads the CronJob from the API server if the cached copy may be too old.
+pub(super) enum Recover {
+    /// Finds out which runs the previous leader may have started.
+    AfterFailover(Failover),
+    AfterConflict,
+    Done,
+}
+
+impl Recover {
+    pub(super) fn begin(state: &ReconcileState<'_>) -> Self {
+        state.failover.filter(|_| !state.memory.recovered).map_or(Self::AfterConflict, Self::AfterFailover)
+    }
+}
+
+impl Phase for Recover {
+    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next> {
+        if let Self::AfterFailover(failover) = self {
+            if let Some(request) = state.recover(failover) {
+                return Ok(Next::Request(request));
+            }
+            *self = Self::AfterConflict;
+        }
+        let request = if matches!(self, Self::AfterConflict) { state.refresh() } else { None };
+        Ok(request.map_or(Next::Continue, Next::Request))
+    }
+
+    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+        state.on_refreshed(response)?;
+        *self = match self {
+            Self::AfterFailover(failover) => {
+                state.on_recovered(failover);
+                Self::AfterConflict
+            }
+            Self::AfterConflict | Self::Done => Self::Done,
+        };
+        Ok(())
+    }
+
+    fn purpose(&self) -> Purpose<'_> {
+        if matches!(self, Self::AfterConflict) { Purpose::Refresh } else { Purpose::Decision }
+    }
+}
+
+impl ReconcileState<'_> {
     /// Returns a GET of the CronJob if the previous leader may have started and recorded a run that the cache still
     /// shows as pending. This is checked once for each CronJob, as soon as it has such a run.
-    pub(super) fn recover(&mut self, failover: &Failover) -> Option<ReconcileRequest> {
+    fn recover(&mut self, failover: &Failover) -> Option<ReconcileRequest> {
         // If its clock was ahead, the previous leader may also have started runs that are due after the failover.
         let latest = failover.at.checked_add_signed(BELIEVED_FOR).unwrap_or(failover.at);
         self.first_unrecorded(self.now.clamp(failover.at, latest))?;
@@ -35,7 +79,7 @@ impl Reconcile<'_> {
     }
 
     /// Records which missed runs the previous leader has already counted, and which runs need a lookup of their Job.
-    pub(super) fn on_recovered(&mut self, failover: &Failover) {
+    fn on_recovered(&mut self, failover: &Failover) {
         self.memory.recovered = true;
         let deadline = self.base.spec.starting_deadline_s.and_then(TimeDelta::try_seconds);
         let expired = failover.previous_renewal.zip(deadline).and_then(|(until, back)| until.checked_sub_signed(back));
@@ -86,7 +130,7 @@ impl Reconcile<'_> {
 
     /// Returns a GET of the CronJob if the cache still has the version that caused a conflict. Reconciling that version
     /// would repeat all requests and conflict again.
-    pub(super) fn refresh(&mut self) -> Option<ReconcileRequest> {
+    fn refresh(&mut self) -> Option<ReconcileRequest> {
         self.memory.conflicted = self.memory.conflicted.filter(|version| Some(*version) == self.cached_version());
         self.memory.conflicted.is_some().then(|| ReconcileRequest::GetCronJob { key: self.base.key.clone() })
     }
@@ -96,15 +140,15 @@ impl Reconcile<'_> {
         NonZeroU32::new(stable_hash([&*self.cached.resource_version]))
     }
 
-    /// Continues with the CronJob from the API server. Returns false if that is not possible and the reconcile ends.
-    pub(super) fn on_refreshed(&mut self, response: ReconcileResponse) -> bool {
+    /// Continues with the CronJob from the API server. The reconcile ends if that is not possible.
+    fn on_refreshed(&mut self, response: ReconcileResponse) -> Flow {
         match cronjob_of(response) {
             Ok(live) if live.uid == self.base.uid => {
                 self.memory.conflicted = None;
                 let live = self.memory.on_live(&self.cached, live, self.now);
                 self.live = Some(live.clone());
                 self.set_base(live);
-                return true;
+                return Ok(());
             }
             Err(failure) if failure.is_conflict() => {
                 self.outcome.error = Some(StepError::new(failure.message, Retry::Conflict));
@@ -112,8 +156,7 @@ impl Reconcile<'_> {
             Err(failure) if !failure.is_not_found() => self.outcome.error = Some(StepError::of(&failure)),
             _ => self.memory.on_gone(&self.base, self.now),
         }
-        self.todo.clear();
-        false
+        Err(Stop::Everything)
     }
 
     pub(super) fn set_base(&mut self, base: Arc<CronJobObject>) {

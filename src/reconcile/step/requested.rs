@@ -9,19 +9,70 @@ use std::sync::Arc;
 
 use chrono::SubsecRound;
 
-use super::{Reconcile, Task, cronjob_of, job_of};
+use super::create::Launch;
+use super::phase::{Flow, Next, Phase, Purpose};
+use super::{ReconcileState, cronjob_of, job_of};
 use crate::model::{FinishedRun, Job, Policy, Role, RunRequestProgress, StoredHistory, WallTime};
 use crate::plan::{Budget, PREFIX, Rejection, RunId, RunRequest};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
-use crate::reconcile::request::ReconcileResponse;
+use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
 /// The runs of one backfill that may be active at once.
 const MOST_ACTIVE: usize = 10;
 
-impl Reconcile<'_> {
-    /// Lists the unfinished Jobs of requests as active, and plans lookups for those that may exist unrecorded.
-    pub(super) fn recover_requests(&mut self) {
+/// The phase that starts one requested run.
+pub(super) enum StartRequested {
+    /// Reads the CronJob, to check that the request is still open.
+    Confirm(RunId),
+    Launch(Launch),
+    Done,
+}
+
+impl StartRequested {
+    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Self {
+        state.end_requested();
+        state.admit_requested().map_or(Self::Done, Self::Confirm)
+    }
+}
+
+impl Phase for StartRequested {
+    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next> {
+        match self {
+            Self::Confirm(_) => Ok(Next::Request(ReconcileRequest::GetCronJob { key: state.base.key.clone() })),
+            Self::Launch(launch) => Ok(launch.advance(state)),
+            Self::Done => Ok(Next::Continue),
+        }
+    }
+
+    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+        match self {
+            Self::Confirm(run) => {
+                *self = if state.is_request_confirmed(response) {
+                    let replaced = if state.is_forced(run) { Vec::new() } else { state.jobs_to_replace() };
+                    Self::Launch(Launch::new(run.clone(), replaced))
+                } else {
+                    Self::Done
+                };
+                Ok(())
+            }
+            Self::Launch(launch) => launch.on_response(state, response),
+            Self::Done => Ok(()),
+        }
+    }
+
+    fn purpose(&self) -> Purpose<'_> {
+        match self {
+            Self::Confirm(run) => Purpose::Confirm(run),
+            Self::Launch(launch) => launch.purpose(),
+            Self::Done => Purpose::Decision,
+        }
+    }
+}
+
+impl ReconcileState<'_> {
+    /// Lists the unfinished Jobs of requests as active. Returns the runs whose Jobs may exist unrecorded.
+    pub(super) fn recover_requests(&mut self) -> Vec<RunId> {
         for (run, _) in self.open_requested() {
             let job = self.child_of(&run).filter(|job| job.finish.is_none() && !job.deleting);
             if let Some(job) = job.filter(|job| !self.is_active(&job.uid)) {
@@ -29,16 +80,18 @@ impl Reconcile<'_> {
             }
         }
         self.requested = self.next_requested().into();
+        let mut unconfirmed = Vec::new();
         for run in self.requested.clone() {
             match self.child_of(&run) {
                 Some(job) => self.record_requested(&run, &job),
-                None if !self.memory.requests_confirmed => self.todo.push_back(Task::Lookup(run)),
+                None if !self.memory.requests_confirmed => unconfirmed.push(run),
                 None => {}
             }
         }
+        unconfirmed
     }
 
-    pub(super) fn on_requested_lookup(&mut self, run: &RunId, response: ReconcileResponse) {
+    pub(super) fn on_requested_lookup(&mut self, run: &RunId, response: ReconcileResponse) -> Flow {
         match job_of(response) {
             Ok(job) if self.controls(&job) => {
                 self.record_requested(run, &job);
@@ -48,8 +101,9 @@ impl Reconcile<'_> {
             Ok(job) => self.reject(run, &format!("Job {} belongs to another owner", job.key.name)),
             Err(failure) if failure.is_not_found() => {}
             Err(failure) if failure.is_unreadable() => self.reject(run, &failure.message),
-            Err(failure) => self.fail(StepError::of(&failure)),
+            Err(failure) => return Err(self.fail(StepError::of(&failure))),
         }
+        Ok(())
     }
 
     /// Records that the requested run has a Job.
@@ -109,7 +163,7 @@ impl Reconcile<'_> {
     }
 
     /// Records the requested runs whose Jobs have finished or are gone.
-    pub(super) fn end_requested(&mut self) {
+    fn end_requested(&mut self) {
         for (run, at) in self.open_requested() {
             let names = run.names(&self.base);
             if self.status.active().iter().all(|entry| names.iter().all(|name| **name != *entry.name)) {
@@ -127,23 +181,23 @@ impl Reconcile<'_> {
         self.memory.runs.journal.history().requests.iter().all(is_stored)
     }
 
-    pub(crate) fn can_store_history(&self) -> bool {
+    pub(super) fn can_store_history(&self) -> bool {
         if self.base.is_left_to_owner() && self.role() != Role::Runs {
             return false;
         }
         self.writes_history && self.base.history != StoredHistory::Newer && !self.memory.runs.journal.is_rejected()
     }
 
-    /// Plans the start of one requested run. Manual runs go before the scheduled run, and backfills after it.
-    pub(super) fn admit_requested(&mut self) {
+    /// Chooses the requested run to start. Manual runs go before the scheduled run, and backfills after it.
+    fn admit_requested(&mut self) -> Option<RunId> {
         let mut runs = std::mem::take(&mut self.requested).into_vec();
         // The lookups, if any, have succeeded.
         self.memory.requests_confirmed = !runs.is_empty();
         runs.retain(|run| self.progress_of(run).is_none_or(|progress| !progress.done));
         if runs.is_empty() || !self.requests_are_stored() || !self.can_store_history() {
-            return;
+            return None;
         }
-        let is_due = self.pending_run().is_some_and(|at| self.upstream_obstacle(at).is_none());
+        let is_due = self.due_run().is_some_and(|at| self.upstream_obstacle(at).is_none());
         let replaces = self.base.spec.policy == Policy::Replace;
         let may_start = |run: &RunId| {
             let must_wait = match run.time() {
@@ -153,13 +207,14 @@ impl Reconcile<'_> {
             self.progress_of(run).is_none_or(|progress| progress.active.len() < MOST_ACTIVE)
                 && (self.is_forced(run) || !must_wait && self.at_capacity().is_none())
         };
-        let Some(run) = runs.into_iter().filter(may_start).min_by_key(RunId::time) else { return };
+        let run = runs.into_iter().filter(may_start).min_by_key(RunId::time)?;
         // An edit of the schedule or the calendar can add times to a backfill under way.
         match self.check_backfill(&run, &mut Budget::full()) {
             Ok(()) if !self.is_forced(&run) && !self.has_slot(&run) => {}
-            Ok(()) => self.todo.push_front(Task::ConfirmRequest(run)),
+            Ok(()) => return Some(run),
             Err(why) => self.reject(&run, &why.to_string()),
         }
+        None
     }
 
     pub(super) fn is_forced(&self, run: &RunId) -> bool {
@@ -174,18 +229,14 @@ impl Reconcile<'_> {
 
     /// Handles the GET of the CronJob that precedes a requested run. A stale cache could show a request as open
     /// although its Job has already run and been deleted.
-    pub(super) fn on_request_confirmed(&mut self, run: RunId, response: ReconcileResponse) {
+    fn is_request_confirmed(&mut self, response: ReconcileResponse) -> bool {
         match cronjob_of(response) {
-            Ok(live) if live.resource_version == self.base.resource_version => {
-                let force = self.is_forced(&run);
-                self.todo.push_front(Task::Create(run));
-                if !force {
-                    self.replace_active();
-                }
+            // The watch event of a newer version triggers another reconcile.
+            Ok(live) => live.resource_version == self.base.resource_version,
+            Err(failure) => {
+                self.outcome.left_over = Some(StepError::of(&failure));
+                false
             }
-            // The watch event of the newer version triggers another reconcile.
-            Ok(_) => {}
-            Err(failure) => self.outcome.left_over = Some(StepError::of(&failure)),
         }
     }
 

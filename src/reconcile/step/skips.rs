@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::Reconcile;
+use super::ReconcileState;
 use crate::model::{Policy, Reason, SkipCause, SkippedRuns, WallTime, job_name, unix_minutes};
 use crate::plan::{MissedRuns, PendingRuns};
 use crate::reconcile::ledger::Observation;
@@ -15,7 +15,7 @@ use crate::reconcile::ledger::Observation;
 /// The number of scheduled times that one reconcile examines. The rest of a longer outage joins the last range.
 const EXAMINED: usize = 1500;
 
-impl Reconcile<'_> {
+impl ReconcileState<'_> {
     /// Records the pending runs before the minute of `at` as skipped.
     pub(super) fn skip_before(&mut self, pending_runs: &PendingRuns, at: WallTime) {
         if let Some(until) = WallTime::from_timestamp(unix_minutes(at) * 60 - 1, 0) {

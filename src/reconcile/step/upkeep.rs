@@ -1,16 +1,18 @@
 //! The upkeep that a CronJob's reconcile does before it decides whether to start a run. It deletes finished Jobs beyond
 //! the history limits, and brings the status in line with the Jobs that the CronJob controls (its "children").
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::{Reconcile, Task, cronjob_of, deleted_of, job_of};
+use super::phase::{Flow, Next, Phase, Purpose, Stop};
+use super::{ReconcileState, cronjob_of, deleted_of, is_child, job_of};
 use crate::model::{ApiFailure, EventType, Finish, Job, JobResult, ObjectReference, Uid, WallTime};
-use crate::plan::CronJobObject;
+use crate::plan::{CronJobObject, RunId};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::due::CLOCKS_DIFFER_BY;
+use crate::reconcile::ledger::Observation;
 use crate::reconcile::profile::Stage;
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
@@ -19,10 +21,145 @@ use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 /// because its other CronJobs would wait behind it. `completionTime` is rounded down, so this is one to two seconds.
 const HEAD_START: TimeDelta = TimeDelta::seconds(2);
 
-impl Reconcile<'_> {
-    /// Queues the tasks of a stage ahead of the remaining ones.
-    pub(super) fn start_stage(&mut self, stage: Stage) {
-        let tasks: Vec<Task> = match stage {
+/// The phase of the upkeep. It looks up the Jobs of requested runs that may be unrecorded, goes through the stages of
+/// the upstream controller, and then does the same lookups for scheduled runs.
+pub(super) struct SyncStatus {
+    tasks: VecDeque<Task>,
+    /// The stages that follow `tasks`.
+    stages: &'static [Stage],
+    /// The scheduled runs to look up after those.
+    unconfirmed: Vec<WallTime>,
+    /// The task whose request is in flight.
+    awaiting: Option<Task>,
+}
+
+/// A task sends at most one request.
+enum Task {
+    /// Delete a finished Job beyond the history limits.
+    DeleteOld(Arc<Job>),
+    /// Compare one child with the status. The flags are those of [`Stage::Children`].
+    Child { job: Arc<Job>, finished: bool, unknown: bool },
+    /// GET the CronJob, because `status.active` lacks this unfinished Job.
+    ReadCronJob(Arc<Job>),
+    /// GET the Job of a run that `status.active` does not list, to check that it still exists and has not finished.
+    CheckUnlisted(Arc<Job>),
+    /// Check an entry of `status.active` that matches no child.
+    Reference(Box<ObjectReference>),
+    /// GET the Job of a run that may or may not have one.
+    Lookup(RunId),
+}
+
+impl SyncStatus {
+    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Flow<Self> {
+        state.memory.accept_reset(state.base.status.last_schedule_time, state.now);
+        if state.base.deleting && !state.profile.upkeep_while_deleting {
+            return Err(Stop::Everything);
+        }
+        let tasks = state.collect_jobs().into_iter().map(Task::Lookup).collect();
+        let unconfirmed = state.memory.runs.lookups().collect();
+        Ok(Self { tasks, stages: state.profile.stages, unconfirmed, awaiting: None })
+    }
+
+    fn next_task(&mut self, state: &mut ReconcileState<'_>) -> Option<Task> {
+        while self.tasks.is_empty()
+            && let Some((stage, later)) = self.stages.split_first()
+        {
+            (self.tasks, self.stages) = (state.tasks_of(*stage), later);
+        }
+        if self.tasks.is_empty() {
+            self.tasks.extend(self.unconfirmed.drain(..).map(RunId::Scheduled).map(Task::Lookup));
+        }
+        self.tasks.pop_front()
+    }
+
+    /// Returns the request of `task`. One that needs no request is completed here.
+    fn start(&mut self, state: &mut ReconcileState<'_>, task: &Task) -> Option<ReconcileRequest> {
+        match task {
+            Task::DeleteOld(_) if !state.deletion_budget.take_one() => state.has_put_off = true,
+            Task::DeleteOld(job) => return Some(ReconcileRequest::delete(job, false)),
+            Task::Child { job, finished, unknown } => self.follow_with(state.check_child(job, *finished, *unknown)),
+            Task::ReadCronJob(_) => return Some(ReconcileRequest::GetCronJob { key: state.base.key.clone() }),
+            Task::CheckUnlisted(job) => return Some(ReconcileRequest::GetJob { key: job.key.clone() }),
+            Task::Reference(reference) => return state.check_reference(reference),
+            // An earlier response has made the lookup unnecessary.
+            Task::Lookup(RunId::Scheduled(at)) if !state.memory.runs.needs_lookup(*at) => {}
+            // The Job is in the cache, and has already been handled as a child.
+            Task::Lookup(RunId::Scheduled(at)) if state.cache_has_run(*at) => state.on_found(*at),
+            Task::Lookup(run) => return Some(ReconcileRequest::GetJob { key: state.job_key(run) }),
+        }
+        None
+    }
+
+    fn follow_with(&mut self, task: Option<Task>) {
+        if let Some(task) = task {
+            self.tasks.push_front(task);
+        }
+    }
+}
+
+impl Phase for SyncStatus {
+    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next> {
+        while let Some(task) = self.next_task(state) {
+            if let Some(request) = self.start(state, &task) {
+                self.awaiting = Some(task);
+                return Ok(Next::Request(request));
+            }
+        }
+        Ok(Next::Continue)
+    }
+
+    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+        match self.awaiting.take() {
+            Some(Task::DeleteOld(job)) => {
+                if !state.on_old_deleted(&job, response) {
+                    self.tasks.clear();
+                }
+            }
+            Some(Task::ReadCronJob(job)) => self.follow_with(state.on_live_cronjob(&job, response)?),
+            Some(Task::CheckUnlisted(job)) => state.on_unlisted_run_read(&job, response)?,
+            Some(Task::Reference(reference)) => state.on_referenced_job(&reference, response)?,
+            Some(Task::Lookup(RunId::Scheduled(at))) => state.on_lookup(at, response)?,
+            Some(Task::Lookup(run)) => state.on_requested_lookup(&run, response)?,
+            Some(Task::Child { .. }) | None => {}
+        }
+        Ok(())
+    }
+
+    fn purpose(&self) -> Purpose<'_> {
+        match self.awaiting {
+            Some(Task::DeleteOld(_)) => Purpose::DeleteOld { is_last: self.tasks.is_empty() },
+            _ => Purpose::Decision,
+        }
+    }
+}
+
+impl ReconcileState<'_> {
+    /// Collects the CronJob's Jobs, and applies the writes that the caches do not show yet. Returns the requested runs
+    /// that may have a Job which is not recorded.
+    fn collect_jobs(&mut self) -> Vec<RunId> {
+        let lacks_history = self.memory.runs.journal.is_blank();
+        let (children, never_cached) = self.memory.writes.children(self.cache, &self.base, self.now);
+        // Add what earlier reconciles could not write.
+        self.status.raise_times(self.memory.started(), self.memory.writes.unwritten_success());
+        if let Some(at) = never_cached {
+            self.observe(at, Observation::Unconfirmed);
+        }
+        self.children = children.into_iter().filter(|job| is_child(job, &self.base, self.profile)).collect();
+        self.list_active();
+        self.list_unrecorded();
+        let unconfirmed = self.recover_requests();
+        // Record the outcomes of finished Jobs before the history limits delete any of them.
+        self.children.clone().iter().for_each(|job| self.observe_end(job));
+        self.drop_ended_jobs();
+        if lacks_history {
+            self.report_lost_pause();
+        }
+        unconfirmed
+    }
+
+    /// The tasks of a stage. They depend on the result of the stages before it.
+    fn tasks_of(&mut self, stage: Stage) -> VecDeque<Task> {
+        match stage {
             Stage::History => {
                 let mut beyond = self.beyond_limits();
                 self.memory.cleanup.put_failed_last(&mut beyond);
@@ -40,10 +177,13 @@ impl Reconcile<'_> {
                 let childless = |reference: &&ObjectReference| !children.contains(&reference.uid);
                 self.status.active().iter().filter(childless).cloned().map(Box::new).map(Task::Reference).collect()
             }
-        };
-        for task in tasks.into_iter().rev() {
-            self.todo.push_front(task);
         }
+    }
+
+    /// Whether a child is the Job of the run scheduled at `at`, or has that Job's name.
+    fn cache_has_run(&self, at: WallTime) -> bool {
+        let key = self.job_key(&RunId::Scheduled(at));
+        self.children.iter().any(|job| job.key == key || self.run_of(job) == Some(at))
     }
 
     /// The finished Jobs to delete for the history limits: the successful ones, then the failed ones, each oldest
@@ -101,8 +241,8 @@ impl Reconcile<'_> {
     }
 
     /// Handles the response to the deletion of a Job beyond the history limits. A transient failure is retried without
-    /// failing the reconcile (rule `history-retried`).
-    pub(super) fn on_old_deleted(&mut self, job: &Job, response: ReconcileResponse) {
+    /// failing the reconcile (rule `history-retried`). Returns whether further deletions may follow.
+    fn on_old_deleted(&mut self, job: &Job, response: ReconcileResponse) -> bool {
         // Remember a success now: the reconcile may fail before it records it, and the Job may be gone even if the
         // response is an error.
         self.memory.writes.on_unwritten_success(job.completion_time.filter(|_| job.succeeded));
@@ -116,21 +256,22 @@ impl Reconcile<'_> {
                 self.status.drop_active(&job.uid);
             }
         });
-        let Err(failure) = result else { return };
+        let Err(failure) = result else { return true };
         if failure.is_withdrawn() {
-            self.todo.retain(|task| !matches!(task, Task::DeleteOld(_)));
             self.fall_behind();
-            return self.requeue_by(Some(self.not_at_once(self.time)));
+            self.requeue_by(Some(self.not_at_once(self.time)));
+            return false;
         }
         self.deletion_budget.on_failure();
         if failure.is_retriable() {
             self.outcome.left_over.get_or_insert_with(|| StepError::of(&failure));
         }
         self.memory.cleanup.on_failed_deletion();
+        true
     }
 
     /// Rule `deleted-job-ends`: a run is over once its Pods have ended, even if a finalizer keeps its deleted Job.
-    pub(super) fn drop_ended_jobs(&mut self) {
+    fn drop_ended_jobs(&mut self) {
         for uid in std::mem::take(&mut self.ended_jobs) {
             let job = self.children.iter().find(|job| job.uid == uid && job.finish.is_none()).cloned();
             let Some(job) = job.filter(|job| job.scheduled_time <= self.base.status.last_schedule_time) else {
@@ -170,16 +311,16 @@ impl Reconcile<'_> {
 
     /// Compares one child with the status. A finished Job is recorded at once. For an unfinished Job that `active`
     /// lacks, the CronJob is read from the API server, once for all such Jobs (rule `strangers-read-once`).
-    pub(super) fn check_child(&mut self, job: &Arc<Job>, finished: bool, unknown: bool) -> Option<ReconcileRequest> {
+    fn check_child(&mut self, job: &Arc<Job>, finished: bool, unknown: bool) -> Option<Task> {
         match job.finish {
             Some(finish) if finished => self.on_job_finished(job, finish),
             // The Job of a manual run or a backfill that this controller has deleted, and that its finalizer still
             // holds.
             None if job.deleting && job.scheduled_time.is_none() && !self.base.policy().requests.is_empty() => {}
             None if unknown && !self.is_active(&job.uid) => match self.live.clone() {
-                Some(live) => self.resolve_unlisted_child(job, live),
+                Some(live) => return self.resolve_unlisted_child(job, live),
                 None if self.own_run(job).is_none() && self.memory.writes.was_checked(&job.uid) => {}
-                None => return Some(ReconcileRequest::GetCronJob { key: self.base.key.clone() }),
+                None => return Some(Task::ReadCronJob(job.clone())),
             },
             _ => {}
         }
@@ -203,51 +344,52 @@ impl Reconcile<'_> {
     }
 
     /// Handles the GET of the CronJob that was sent because `active` lacks the unfinished `job`.
-    pub(super) fn on_live_cronjob(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
+    fn on_live_cronjob(&mut self, job: &Arc<Job>, response: ReconcileResponse) -> Flow<Option<Task>> {
         let live = match cronjob_of(response) {
             Ok(live) => live,
             Err(failure) => {
                 if failure.is_not_found() {
                     self.memory.on_gone(&self.base, self.now);
                 }
-                return self.fail(StepError::of(&failure));
+                return Err(self.fail(StepError::of(&failure)));
             }
         };
         if live.uid != self.base.uid {
             self.memory.on_gone(&self.base, self.now);
             let text = format!("CronJob {} was deleted and created again; the cache shows the old one", live.key);
-            return self.fail(StepError::new(text, Retry::Conflict));
+            return Err(self.fail(StepError::new(text, Retry::Conflict)));
         }
         if live.adoption != self.base.adoption {
             self.memory.on_live(&self.base, live, self.now);
             self.outcome.error = Some(StepError::new("the CronJob was adopted or released", Retry::Conflict));
-            return self.todo.clear();
+            return Err(Stop::Everything);
         }
         self.live = Some(live.clone());
-        self.resolve_unlisted_child(job, live);
+        Ok(self.resolve_unlisted_child(job, live))
     }
 
     /// Handles an unfinished Job that `active` lacks. If the live CronJob lists it, the cached one was stale. Otherwise
     /// the Job is either a run of ours that the status has lost, or an unexpected Job, which gets a Warning.
-    fn resolve_unlisted_child(&mut self, job: &Arc<Job>, live: Arc<CronJobObject>) {
+    fn resolve_unlisted_child(&mut self, job: &Arc<Job>, live: Arc<CronJobObject>) -> Option<Task> {
         if live.status.active.iter().any(|reference| reference.uid == job.uid) {
             self.switch_to_live(live);
         } else if let Some(at) = self.own_run(job) {
             if self.memory.writes.was_checked(&job.uid) {
                 self.add_active(job, at);
             } else {
-                self.todo.push_front(Task::CheckUnlisted(job.clone()));
+                return Some(Task::CheckUnlisted(job.clone()));
             }
         } else if self.memory.writes.on_checked(&job.uid) {
             let (reason, message) = (self.profile.texts.unknown_job)(job);
             self.emit_upkeep(EventType::Warning, reason, message);
         }
+        None
     }
 
     /// Handles the GET of a run's Job that `active` lacks, and lists it again if it is still running. The GET is needed
     /// because the Job cache may be stale: a Job that has finished was rightly removed, and must not block other runs.
-    pub(super) fn on_unlisted_run_read(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
-        let Some(at) = self.own_run(job) else { return };
+    fn on_unlisted_run_read(&mut self, job: &Arc<Job>, response: ReconcileResponse) -> Flow {
+        let Some(at) = self.own_run(job) else { return Ok(()) };
         let found = match job_of(response) {
             Ok(found) => Some(found).filter(|found| found.uid == job.uid),
             Err(failure) if failure.is_not_found() => None,
@@ -256,7 +398,7 @@ impl Reconcile<'_> {
                 self.report_unreadable(failure);
                 Some(job.clone())
             }
-            Err(failure) => return self.fail(StepError::of(&failure)),
+            Err(failure) => return Err(self.fail(StepError::of(&failure))),
         };
         match found {
             Some(run) => match run.finish {
@@ -274,6 +416,7 @@ impl Reconcile<'_> {
                 }
             }
         }
+        Ok(())
     }
 
     /// The scheduled time of a Job that this controller may have created (rules `own-run-readopted` and
