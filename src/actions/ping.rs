@@ -38,8 +38,9 @@ impl Target<'_> {
         self.patch(annotation("ping", Some(self.token))).await?;
         let timeout = if before.controller == Controller::Ours { RESPONSE_TIMEOUT } else { SHORT_RESPONSE_TIMEOUT };
         // Any new value will do, since another command may have overwritten the annotation.
-        let old = before.history.get().ping;
-        let confirmed = self.poll(timeout, |live| live.history.get().ping.is_some_and(|new| Some(new) != old)).await;
+        let old = before.history.get().scheduling.ping;
+        let confirmed =
+            self.poll(timeout, |live| live.history.get().scheduling.ping.is_some_and(|new| Some(new) != old)).await;
         self.patch(annotation("ping", None)).await?;
         confirmed
     }

@@ -14,8 +14,9 @@ use super::decode::Time;
 use super::diagnosis::WireDiagnosis;
 use super::incident::{WireAnnouncement, WireClock, WireCondition, WireDelivery, WireDetails};
 use crate::model::{
-    Blocked, CreateError, Cutoff, Diagnosis, FinishedRun, History, Incident, JobResult, Reason, Removal, RunRecord,
-    RunRequestProgress, SkipCause, SkippedRuns, StoredHistory, Stuck, Suspension, TrimmedEnds, Uid, shortened,
+    Blocked, CreateError, Cutoff, Diagnosis, FinishedRun, History, Incident, JobResult, Reason, Removal, ReportState,
+    RunLog, RunRecord, RunRequestProgress, SchedulingState, SkipCause, SkippedRuns, StoredHistory, Stuck, Suspension,
+    TrimmedEnds, Uid, shortened,
 };
 
 const VERSION: u32 = 1;
@@ -123,7 +124,7 @@ struct Causes(Vec<Arc<Diagnosis>>);
 
 impl Causes {
     fn of(history: &History) -> Self {
-        let runs = history.finished().chain(&history.last_failure).map(|run| &run.cause);
+        let runs = history.finished().chain(&history.log.last_failure).map(|run| &run.cause);
         let mut causes = Vec::new();
         for cause in runs.chain(history.incident().stuck.iter().map(|stuck| &stuck.cause)).flatten() {
             if !causes.contains(cause) {
@@ -247,45 +248,50 @@ pub(crate) fn history_size(history: &History, uid: &Uid) -> usize {
 /// Encodes the annotation for the CronJob with this `uid`.
 pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
     let (causes, incident) = (Causes::of(history), history.incident());
-    let has_deliveries = history.unsent.iter().any(|announcement| announcement.time.is_some());
+    let has_deliveries = history.reports.unsent.iter().any(|announcement| announcement.time.is_some());
     let record = Record {
         v: VERSION,
         uid: uid.as_str().into(),
-        next: history.next.map(Time),
-        cutoff: history.cutoff.map(|(Cutoff { at, pending }, schedule)| WireCutoff {
+        next: history.scheduling.next.map(Time),
+        cutoff: history.scheduling.cutoff.map(|(Cutoff { at, pending }, schedule)| WireCutoff {
             at: Time(at),
             pending: pending.map(Time),
             schedule,
         }),
-        blocked: history.blocked.as_ref().map(|blocked| Entry::with_cause(Time(blocked.since), &blocked.cause)),
-        failures: Some(history.consecutive_failures).filter(|count| *count > 0),
-        last_failure: history.last_failure.as_ref().map(|run| Entry::of_finished(run, &causes)),
-        last_miss: history.last_miss.clone().map(|runs| Entry::of(&RunRecord::Skipped(*runs), &causes)),
-        queued: history.queued.map(Time),
-        last_success: history.dropped_success.map(Time),
-        trimmed: history.trimmed_through.map(Time),
-        trimmed_end: history.trimmed_ends.scheduled.map(Time),
-        trimmed_request_end: history.trimmed_ends.requested.map(Time),
-        closed: history.closed_through.map(Time),
-        paused: history.paused.map(Time),
-        resume: history.resume,
-        ping: history.ping,
-        marked: history.marked,
-        adopted: history.adopted.map(Time),
-        lapsed: history.lapsed.map(Time),
-        reads_logs: history.reads_logs,
-        calendar_unreadable: history.calendar_unreadable,
+        blocked: history
+            .scheduling
+            .blocked
+            .as_ref()
+            .map(|blocked| Entry::with_cause(Time(blocked.since), &blocked.cause)),
+        failures: Some(history.scheduling.consecutive_failures).filter(|count| *count > 0),
+        last_failure: history.log.last_failure.as_ref().map(|run| Entry::of_finished(run, &causes)),
+        last_miss: history.log.last_miss.clone().map(|runs| Entry::of(&RunRecord::Skipped(*runs), &causes)),
+        queued: history.scheduling.queued.map(Time),
+        last_success: history.log.dropped_success.map(Time),
+        trimmed: history.log.trimmed_through.map(Time),
+        trimmed_end: history.log.trimmed_ends.scheduled.map(Time),
+        trimmed_request_end: history.log.trimmed_ends.requested.map(Time),
+        closed: history.scheduling.closed_through.map(Time),
+        paused: history.scheduling.paused.map(Time),
+        resume: history.scheduling.resume,
+        ping: history.scheduling.ping,
+        marked: history.scheduling.marked,
+        adopted: history.scheduling.adopted.map(Time),
+        lapsed: history.scheduling.lapsed.map(Time),
+        reads_logs: history.reports.reads_logs,
+        calendar_unreadable: history.scheduling.calendar_unreadable,
         create_error: history
+            .scheduling
             .create_error
             .clone()
             .map(|error| WireError { at: Time(error.at), message: error.message }),
-        requests: history.requests.iter().map(WireProgress::of).collect(),
-        observed: history.observed.map(Time),
-        schedule: history.observed_schedule,
-        wrong_zone: history.wrong_zone,
-        suspended: history.suspension.map(|suspension| Time(suspension.since)),
-        resumed: history.suspension.and_then(|suspension| suspension.until).map(Time),
-        succeed_within: history.success_clock.as_deref().map(WireClock::of),
+        requests: history.scheduling.requests.iter().map(WireProgress::of).collect(),
+        observed: history.scheduling.observed.map(Time),
+        schedule: history.scheduling.observed_schedule,
+        wrong_zone: history.reports.wrong_zone,
+        suspended: history.reports.suspension.map(|suspension| Time(suspension.since)),
+        resumed: history.reports.suspension.and_then(|suspension| suspension.until).map(Time),
+        succeed_within: history.reports.success_clock.as_deref().map(WireClock::of),
         problem: incident.problem.as_ref().and_then(WireCondition::of),
         behind: incident.behind.as_ref().and_then(WireCondition::of),
         stuck: incident.stuck.as_ref().map(|stuck| Entry {
@@ -298,13 +304,13 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         alarm: incident
             .problem
             .as_ref()
-            .and_then(|problem| WireAnnouncement::alarm(problem, history.consecutive_failures)),
-        deliveries: history.unsent.iter().filter(|_| has_deliveries).map(WireDelivery::of).collect(),
-        unsent: history.unsent.iter().map(WireAnnouncement::of).collect(),
-        unsent_details: WireDetails::of(&history.unsent),
-        days: WireDays::of(&history.days),
+            .and_then(|problem| WireAnnouncement::alarm(problem, history.scheduling.consecutive_failures)),
+        deliveries: history.reports.unsent.iter().filter(|_| has_deliveries).map(WireDelivery::of).collect(),
+        unsent: history.reports.unsent.iter().map(WireAnnouncement::of).collect(),
+        unsent_details: WireDetails::of(&history.reports.unsent),
+        days: WireDays::of(&history.log.days),
         causes: causes.0.iter().map(|cause| WireDiagnosis::of(cause)).collect(),
-        runs: history.runs.iter().map(|record| Entry::of(record, &causes)).collect(),
+        runs: history.log.runs.iter().map(|record| Entry::of(record, &causes)).collect(),
     };
     serde_json::to_string(&record).unwrap_or_default()
 }
@@ -331,45 +337,51 @@ impl Record<'_> {
             wire.into_model(deliveries.next().flatten(), details.next().unwrap_or_default())
         };
         Some(History {
-            runs,
-            days: self.days.map(WireDays::into_model).unwrap_or_default(),
-            observed: self.observed.map(|time| time.0),
-            observed_schedule: self.schedule,
-            wrong_zone: self.wrong_zone,
-            suspension: self
-                .suspended
-                .map(|since| Suspension { since: since.0, until: self.resumed.map(|time| time.0) }),
-            success_clock: self.succeed_within.map(|clock| Box::new(clock.into_model())),
-            incident: (incident != Incident::NONE).then(|| Box::new(incident)),
-            unsent: self.unsent.into_iter().filter_map(announcement).collect(),
-            closed_through: self.closed.map(|time| time.0),
-            paused: self.paused.map(|time| time.0),
-            resume: self.resume,
-            ping: self.ping,
-            marked: self.marked,
-            adopted: self.adopted.map(|time| time.0),
-            lapsed: self.lapsed.map(|time| time.0),
-            reads_logs: self.reads_logs,
-            calendar_unreadable: self.calendar_unreadable,
-            create_error: self
-                .create_error
-                .map(|WireError { at, message }| Box::new(CreateError { at: at.0, message })),
-            requests: self.requests.into_iter().map(WireProgress::into_model).collect(),
-            queued: self.queued.map(|time| time.0),
-            dropped_success: self.last_success.map(|time| time.0),
-            trimmed_through: self.trimmed.map(|time| time.0),
-            trimmed_ends: TrimmedEnds {
-                scheduled: self.trimmed_end.map(|time| time.0),
-                requested: self.trimmed_request_end.map(|time| time.0),
+            scheduling: SchedulingState {
+                observed: self.observed.map(|time| time.0),
+                observed_schedule: self.schedule,
+                closed_through: self.closed.map(|time| time.0),
+                paused: self.paused.map(|time| time.0),
+                resume: self.resume,
+                ping: self.ping,
+                marked: self.marked,
+                adopted: self.adopted.map(|time| time.0),
+                lapsed: self.lapsed.map(|time| time.0),
+                calendar_unreadable: self.calendar_unreadable,
+                create_error: self
+                    .create_error
+                    .map(|WireError { at, message }| Box::new(CreateError { at: at.0, message })),
+                requests: self.requests.into_iter().map(WireProgress::into_model).collect(),
+                queued: self.queued.map(|time| time.0),
+                consecutive_failures: self.failures.unwrap_or(0),
+                blocked: self.blocked.and_then(|entry| Some(Blocked { since: entry.at?.0, cause: entry.cause()? })),
+                next: self.next.map(|time| time.0),
+                cutoff: self.cutoff.map(|WireCutoff { at, pending, schedule }| {
+                    (Cutoff { at: at.0, pending: pending.map(|time| time.0) }, schedule)
+                }),
             },
-            last_failure: self.last_failure.and_then(|entry| entry.finished(&causes)),
-            last_miss: self.last_miss.and_then(|entry| entry.skipped()).map(Box::new),
-            consecutive_failures: self.failures.unwrap_or(0),
-            blocked: self.blocked.and_then(|entry| Some(Blocked { since: entry.at?.0, cause: entry.cause()? })),
-            next: self.next.map(|time| time.0),
-            cutoff: self.cutoff.map(|WireCutoff { at, pending, schedule }| {
-                (Cutoff { at: at.0, pending: pending.map(|time| time.0) }, schedule)
-            }),
+            log: RunLog {
+                runs,
+                days: self.days.map(WireDays::into_model).unwrap_or_default(),
+                dropped_success: self.last_success.map(|time| time.0),
+                trimmed_through: self.trimmed.map(|time| time.0),
+                trimmed_ends: TrimmedEnds {
+                    scheduled: self.trimmed_end.map(|time| time.0),
+                    requested: self.trimmed_request_end.map(|time| time.0),
+                },
+                last_failure: self.last_failure.and_then(|entry| entry.finished(&causes)),
+                last_miss: self.last_miss.and_then(|entry| entry.skipped()).map(Box::new),
+            },
+            reports: ReportState {
+                wrong_zone: self.wrong_zone,
+                suspension: self
+                    .suspended
+                    .map(|since| Suspension { since: since.0, until: self.resumed.map(|time| time.0) }),
+                success_clock: self.succeed_within.map(|clock| Box::new(clock.into_model())),
+                incident: (incident != Incident::NONE).then(|| Box::new(incident)),
+                unsent: self.unsent.into_iter().filter_map(announcement).collect(),
+                reads_logs: self.reads_logs,
+            },
         })
     }
 }

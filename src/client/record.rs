@@ -133,7 +133,7 @@ impl CronJobRecord {
     /// notes a lapse comes from an installation that only observes.
     pub(crate) fn is_unattended_since(&self, since: WallTime) -> bool {
         let has_later_write = self.written_by_us.is_some_and(|at| at > since + LAST_WRITES);
-        self.controller == Controller::Ours && (!has_later_write || self.history.get().lapsed.is_some())
+        self.controller == Controller::Ours && (!has_later_write || self.history.get().scheduling.lapsed.is_some())
     }
 
     pub(crate) fn path(&self) -> String {
@@ -147,7 +147,7 @@ fn controller(cronjob: &CronJobObject, managers: &[Manager<'_>]) -> Controller {
         |other: &Manager<'_>| managers.iter().any(|entry| entry.manager == FIELD_MANAGER && entry.time >= other.time);
     // A command does not know the controller's flags. An adopted CronJob, or a history that was written with
     // `--cronjob-controller=marked`, shows that our controller runs alongside the built-in one.
-    if cronjob.adoption == Adoption::Marked || cronjob.history.get().marked {
+    if cronjob.adoption == Adoption::Marked || cronjob.history.get().scheduling.marked {
         return cronjob.role(CronJobSelector::MANAGED).into();
     }
     match managers.iter().find(|entry| entry.fields_v1.get().contains("\"f:lastScheduleTime\"")) {

@@ -12,7 +12,7 @@ const CHARTED_RUNS: usize = 60;
 /// Returns the most recent `runs`, newest first, back to where the run history has dropped entries. `runs` can also
 /// have an older failure, which the history keeps separately and which would skew the statistics.
 pub(super) fn series<'a>(snapshot: &CronJobSnapshot, runs: &'a [Run]) -> Vec<&'a Run> {
-    let trimmed = snapshot.cronjob.history.get().trimmed_through;
+    let trimmed = snapshot.cronjob.history.get().log.trimmed_through;
     // A backfill runs long after its scheduled time, so for it and for a manual run the creation time counts.
     let time = |run: &Run| if run.request.is_some() { run.created() } else { run.last_time() };
     runs.iter().filter(|run| Some(time(run)) > trimmed).collect()

@@ -199,10 +199,10 @@ impl World {
         // deletion of a Job under a history limit of 0 and the write of its result.
         let is_success =
             |run: &RunRecord| matches!(run, RunRecord::Finished(run) if run.result == JobResult::Succeeded);
-        let has_success = history.runs.iter().any(is_success);
+        let has_success = history.log.runs.iter().any(is_success);
         let is_delivered = self.delivered.iter().any(|key| key.contains("succeeded") || key.contains("recovered"));
         assert!(is_delivered || !has_success, "{history:?}");
-        assert!(history.unsent.is_empty(), "{cronjob:?}");
+        assert!(history.reports.unsent.is_empty(), "{cronjob:?}");
     }
 }
 

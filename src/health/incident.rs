@@ -36,9 +36,9 @@ pub(crate) fn advance(
 ) -> IncidentChange {
     let mut change = IncidentChange {
         incident: Incident::NONE,
-        unsent: history.unsent.clone(),
+        unsent: history.reports.unsent.clone(),
         look_again_at: None,
-        failures_in_a_row: history.consecutive_failures,
+        failures_in_a_row: history.scheduling.consecutive_failures,
         now: now.trunc_subsecs(0),
     };
     let mut incident = history.incident().clone();

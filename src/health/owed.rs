@@ -39,9 +39,13 @@ impl Facts<'_> {
     pub(super) fn success_clock(&self, stop: &Stop) -> Option<ClockReading> {
         let within = self.cronjob.policy().succeed_within?;
         let history = self.history();
-        let stored = match history.success_clock.as_deref() {
+        let stored = match history.reports.success_clock.as_deref() {
             Some(stored) => *stored,
-            None => SuccessClock { after: history.observed.max(self.cronjob.creation_time)?, owed: None, paused_s: 0 },
+            None => SuccessClock {
+                after: history.scheduling.observed.max(self.cronjob.creation_time)?,
+                owed: None,
+                paused_s: 0,
+            },
         };
         let after = later_of(stored.after, history.edited_at()).min(self.now).trunc_subsecs(0);
         let Some(owed) = self.oldest_owed(&stored, after) else {
@@ -171,7 +175,7 @@ impl Facts<'_> {
     /// The start of the second run after the last success, plus the duration of the longest recent successful run. That
     /// tolerates one failure.
     fn success_implied(&self, resumed: Option<WallTime>) -> Option<WallTime> {
-        if self.has_other_times || self.history().paused.is_some() {
+        if self.has_other_times || self.history().scheduling.paused.is_some() {
             return None;
         }
         let pending_runs = self.pending_runs.ok()?;
@@ -186,8 +190,8 @@ impl Facts<'_> {
         let history = self.history();
         let suspended_runs = history.skipped().filter(|runs| runs.cause.reason == Reason::Suspended);
         let last_suspended_run = suspended_runs.map(|runs| runs.last).max();
-        let has_problem = history.consecutive_failures > 0 || history.blocked.is_some();
-        let last_policy_skip = if has_problem { None } else { history.closed_through };
+        let has_problem = history.scheduling.consecutive_failures > 0 || history.scheduling.blocked.is_some();
+        let last_policy_skip = if has_problem { None } else { history.scheduling.closed_through };
         let times = [
             self.cronjob.status.last_successful_time,
             self.cronjob.creation_time,

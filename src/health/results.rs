@@ -134,7 +134,7 @@ impl Facts<'_> {
     /// for it.
     pub(super) fn with_failure_count(&self, reason: &HealthReason) -> HealthReason {
         let mut reason = reason.clone();
-        let count = self.history().consecutive_failures;
+        let count = self.history().scheduling.consecutive_failures;
         if reason.health == Health::Failing && count >= 2 {
             reason.message = format!("{count} failures in a row. {}", reason.message);
         }
@@ -143,7 +143,7 @@ impl Facts<'_> {
 
     /// The reason `Failing`, if the annotation `pause-after-failures` has paused the CronJob.
     fn paused_after_failures(&self) -> Option<HealthReason> {
-        let since = self.history().paused?;
+        let since = self.history().scheduling.paused?;
         if !self.plan.cronjob().is_paused_after_failures() {
             return None;
         }

@@ -62,7 +62,7 @@ impl Facts<'_> {
     /// Like [`Self::lapsed`], once the lapse has lasted long enough to be announced.
     pub(super) fn lasting_lapse(&self, timer: &mut Timer) -> Option<HealthReason> {
         let reason = self.lapsed()?;
-        let began = self.history().lapsed? + Lapse::ANNOUNCED_AFTER;
+        let began = self.history().scheduling.lapsed? + Lapse::ANNOUNCED_AFTER;
         timer.has_passed(began).then_some(HealthReason { began, ..reason })
     }
 
@@ -167,7 +167,7 @@ impl Facts<'_> {
 
     /// The time up to which no run starts because the schedule was edited.
     fn dropped_by_edit(&self) -> Option<WallTime> {
-        let (cutoff, _) = self.history().cutoff?;
+        let (cutoff, _) = self.history().scheduling.cutoff?;
         Some(match cutoff.pending {
             Some(still_due) => still_due - TimeDelta::seconds(1),
             None => cutoff.at,

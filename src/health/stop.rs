@@ -53,7 +53,7 @@ impl Facts<'_> {
     }
 
     fn current_stop(&self, reason: HealthReason) -> Stop {
-        let (since, previous) = match self.history().suspension {
+        let (since, previous) = match self.history().reports.suspension {
             Some(Suspension { since, until: None }) => (since.min(self.now), None),
             ended => (self.suspended_at.unwrap_or(self.now).min(self.now), ended),
         };
@@ -70,7 +70,7 @@ impl Facts<'_> {
     fn past_stop(&self) -> Stop {
         let mut stop =
             Stop { reason: None, suspension: None, previous: None, resumed: None, acknowledged_through: None };
-        let Some(Suspension { since, until }) = self.history().suspension else { return stop };
+        let Some(Suspension { since, until }) = self.history().reports.suspension else { return stop };
         stop.suspension = Some(Suspension { since, until: until.or(Some(self.now.trunc_subsecs(0))) });
         // The history may not have the end yet. The first Job after the suspension then stands for it.
         let resumed = until.or_else(|| self.first_start_after(since)).unwrap_or(self.now);

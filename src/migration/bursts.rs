@@ -48,7 +48,7 @@ fn delays<'a>(cronjobs: &'a [CronJobRecord], jobs: &'a [JobEntry]) -> BTreeMap<W
     for (uid, cronjob) in &others {
         let history = cronjob.history.get();
         // Earlier runs may have been ours.
-        for run in history.scheduled().filter(|run| history.observed.is_some_and(|since| since <= run.at)) {
+        for run in history.scheduled().filter(|run| history.scheduling.observed.is_some_and(|since| since <= run.at)) {
             by_time.entry(run.at).or_default().extend(run.delay_s.map(|delay_s| (*uid, delay_s)));
         }
     }

@@ -266,7 +266,7 @@ fn check_marks(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Command
     for entry in cronjobs {
         // The controller's flags are unknown here. With `--cronjob-controller=all` it runs every CronJob without
         // adoption, and 0 is then a valid deadline.
-        let may_be_all = adopted == 0 && !entry.history.get().marked;
+        let may_be_all = adopted == 0 && !entry.history.get().scheduling.marked;
         if may_be_all && entry.marks().adoption() == Adoption::DeadlineOnly && !entry.marks().has_placeholder_deadline()
         {
             report.warning(format!("{entry} runs only with --cronjob-controller=all: its starting deadline is 0"));

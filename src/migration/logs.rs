@@ -30,6 +30,6 @@ pub(super) fn check_logs(cronjobs: &[CronJobRecord], report: &dyn CommandReporte
 /// Why there is no log output for the run that is currently stuck, or else for the last failed run.
 fn unread_log(history: &History) -> Option<UnreadLog> {
     let stuck = history.incident().stuck.as_ref().and_then(|stuck| stuck.cause.as_ref());
-    let failed = history.last_failure.as_ref().and_then(|run| run.cause.as_ref());
+    let failed = history.log.last_failure.as_ref().and_then(|run| run.cause.as_ref());
     stuck.or(failed)?.unread_log
 }

@@ -24,7 +24,7 @@ pub(super) async fn check_rejections(
     report: &dyn CommandReporter,
 ) {
     for entry in cronjobs {
-        let error = entry.history.get().create_error.as_deref();
+        let error = entry.history.get().scheduling.create_error.as_deref();
         if let Some(CreateError { at, message }) =
             error.filter(|error| Some(error.at) > entry.status.last_schedule_time)
         {

@@ -51,11 +51,11 @@ fn links(cronjob: &CronJobRecord) -> impl Iterator<Item = Link> {
 /// Describes what a run of `cronjob` is waiting for, according to its run history. `None` if no run is waiting.
 fn awaited(cronjob: &CronJobRecord) -> Option<String> {
     let history = Some(cronjob.history.get()).filter(|_| cronjob.adoption == Adoption::Marked)?;
-    let reason = history.blocked.as_ref().map(|blocked| blocked.cause.reason);
+    let reason = history.scheduling.blocked.as_ref().map(|blocked| blocked.cause.reason);
     if reason == Some(Reason::Dependency) {
         return Some("its upstream".to_owned());
     }
-    let pool = cronjob.pool().filter(|_| reason == Some(Reason::Pool) || history.queued.is_some())?;
+    let pool = cronjob.pool().filter(|_| reason == Some(Reason::Pool) || history.scheduling.queued.is_some())?;
     Some(format!("a slot in pool {}", pool.name))
 }
 

@@ -1,8 +1,8 @@
 //! The run history of one CronJob, which the controller stores in an annotation of that CronJob.
 //!
-//! Begin with [`History`]. It holds the outcomes of the last runs, and all other state that must survive a restart of
-//! the controller. `findings` handles the causes of failures, the incident and the size limit, and `trimming` drops the
-//! oldest entries.
+//! Begin with [`History`]. Its three parts hold the outcomes of the last runs, and all state that must survive a
+//! restart of the controller. `findings` handles the causes of failures, the incident and the size limit, and
+//! `trimming` drops the oldest entries.
 //!
 //! A *requested* run is a manual run or part of a backfill. All others are *scheduled* runs.
 
@@ -81,25 +81,19 @@ pub(crate) struct CreateError {
 /// What the controller remembers about one CronJob.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct History {
-    /// The last outcomes, in the order in which they became final.
-    pub(crate) runs: Vec<RunRecord>,
-    /// The latest scheduled time among the entries that were dropped from `runs`.
-    pub(crate) trimmed_through: Option<WallTime>,
-    pub(crate) trimmed_ends: TrimmedEnds,
-    /// Daily counts of the outcomes that were dropped from `runs`. An entry is counted only when it is dropped, because
-    /// until then it can still be corrected or merged with a copy.
-    pub(crate) days: Days,
-    /// The latest run that failed or timed out. It is kept even after its entry is dropped from `runs`.
-    pub(crate) last_failure: Option<FinishedRun>,
-    /// The newest range of skips that was dropped from `runs` and that no policy annotation asked for.
-    pub(crate) last_miss: Option<Box<SkippedRuns>>,
+    pub(crate) scheduling: SchedulingState,
+    pub(crate) log: RunLog,
+    pub(crate) reports: ReportState,
+}
+
+/// What decides which runs start. The monitor may set only why another controller starts none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SchedulingState {
     /// The number of scheduled runs that have failed in a row, in the order of their scheduled times.
     pub(crate) consecutive_failures: u32,
     pub(crate) blocked: Option<Blocked>,
     /// When the CronJob began to wait for a slot in its pool.
     pub(crate) queued: Option<WallTime>,
-    /// The time of the latest successful run, if its entry was dropped.
-    pub(crate) dropped_success: Option<WallTime>,
     pub(crate) create_error: Option<Box<CreateError>>,
     /// The next scheduled time.
     pub(crate) next: Option<WallTime>,
@@ -123,13 +117,37 @@ pub(crate) struct History {
     pub(crate) lapsed: Option<WallTime>,
     /// Whether the controller holds the runs because it cannot read the calendar.
     pub(crate) calendar_unreadable: bool,
-    /// Whether the controller runs with `--read-logs`. Users may not be permitted to see its flags.
-    pub(crate) reads_logs: bool,
     pub(crate) requests: Vec<RunRequestProgress>,
     /// When this controller began to record the runs that another controller starts.
     pub(crate) observed: Option<WallTime>,
     /// The fingerprint of the schedule that an observed CronJob had when this was written.
     pub(crate) observed_schedule: Option<u32>,
+}
+
+/// The outcomes of the runs. The monitor may add the runs of others, and causes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RunLog {
+    /// The last outcomes, in the order in which they became final.
+    pub(crate) runs: Vec<RunRecord>,
+    /// The latest scheduled time among the entries that were dropped from `runs`.
+    pub(crate) trimmed_through: Option<WallTime>,
+    pub(crate) trimmed_ends: TrimmedEnds,
+    /// Daily counts of the outcomes that were dropped from `runs`. An entry is counted only when it is dropped, because
+    /// until then it can still be corrected or merged with a copy.
+    pub(crate) days: Days,
+    /// The latest run that failed or timed out. It is kept even after its entry is dropped from `runs`.
+    pub(crate) last_failure: Option<FinishedRun>,
+    /// The newest range of skips that was dropped from `runs` and that no policy annotation asked for.
+    pub(crate) last_miss: Option<Box<SkippedRuns>>,
+    /// The time of the latest successful run, if its entry was dropped.
+    pub(crate) dropped_success: Option<WallTime>,
+}
+
+/// What only reports depend on. It belongs to the monitor.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ReportState {
+    /// Whether the controller runs with `--read-logs`. Users may not be permitted to see its flags.
+    pub(crate) reads_logs: bool,
     /// A hash of the schedule and the assumed time zone, set if another controller's Jobs were created at other times
     /// than these imply.
     pub(crate) wrong_zone: Option<u32>,
@@ -147,46 +165,52 @@ impl History {
 
     pub(crate) fn empty() -> &'static Self {
         static EMPTY: History = History {
-            runs: Vec::new(),
-            trimmed_through: None,
-            trimmed_ends: TrimmedEnds::NONE,
-            days: Days::NONE,
-            last_failure: None,
-            last_miss: None,
-            consecutive_failures: 0,
-            blocked: None,
-            queued: None,
-            dropped_success: None,
-            create_error: None,
-            next: None,
-            cutoff: None,
-            closed_through: None,
-            paused: None,
-            resume: None,
-            ping: None,
-            marked: false,
-            adopted: None,
-            lapsed: None,
-            calendar_unreadable: false,
-            reads_logs: false,
-            requests: Vec::new(),
-            observed: None,
-            observed_schedule: None,
-            wrong_zone: None,
-            suspension: None,
-            success_clock: None,
-            incident: None,
-            unsent: Vec::new(),
+            scheduling: SchedulingState {
+                consecutive_failures: 0,
+                blocked: None,
+                queued: None,
+                create_error: None,
+                next: None,
+                cutoff: None,
+                closed_through: None,
+                paused: None,
+                resume: None,
+                ping: None,
+                marked: false,
+                adopted: None,
+                lapsed: None,
+                calendar_unreadable: false,
+                requests: Vec::new(),
+                observed: None,
+                observed_schedule: None,
+            },
+            log: RunLog {
+                runs: Vec::new(),
+                trimmed_through: None,
+                trimmed_ends: TrimmedEnds::NONE,
+                days: Days::NONE,
+                last_failure: None,
+                last_miss: None,
+                dropped_success: None,
+            },
+            reports: ReportState {
+                reads_logs: false,
+                wrong_zone: None,
+                suspension: None,
+                success_clock: None,
+                incident: None,
+                unsent: Vec::new(),
+            },
         };
         &EMPTY
     }
 
     pub(crate) fn finished(&self) -> impl DoubleEndedIterator<Item = &FinishedRun> {
-        self.runs.iter().filter_map(|record| if let RunRecord::Finished(run) = record { Some(run) } else { None })
+        self.log.runs.iter().filter_map(|record| if let RunRecord::Finished(run) = record { Some(run) } else { None })
     }
 
     pub(crate) fn skipped(&self) -> impl DoubleEndedIterator<Item = &SkippedRuns> {
-        self.runs.iter().filter_map(|record| if let RunRecord::Skipped(runs) = record { Some(runs) } else { None })
+        self.log.runs.iter().filter_map(|record| if let RunRecord::Skipped(runs) = record { Some(runs) } else { None })
     }
 
     /// The finished runs, without manual runs and backfills.
@@ -195,35 +219,35 @@ impl History {
     }
 
     pub(crate) fn progress(&self, id: &str) -> Option<&RunRequestProgress> {
-        self.requests.iter().find(|progress| *progress.id == *id)
+        self.scheduling.requests.iter().find(|progress| *progress.id == *id)
     }
 
     /// The progress of the request `id`, which is added if it is missing.
     pub(crate) fn progress_mut(&mut self, id: &Arc<str>) -> &mut RunRequestProgress {
-        if let Some(index) = self.requests.iter().position(|progress| progress.id == *id) {
-            return &mut self.requests[index];
+        if let Some(index) = self.scheduling.requests.iter().position(|progress| progress.id == *id) {
+            return &mut self.scheduling.requests[index];
         }
-        let index = self.requests.len();
-        self.requests.push(RunRequestProgress { id: id.clone(), ..RunRequestProgress::default() });
-        &mut self.requests[index]
+        let index = self.scheduling.requests.len();
+        self.scheduling.requests.push(RunRequestProgress { id: id.clone(), ..RunRequestProgress::default() });
+        &mut self.scheduling.requests[index]
     }
 
     /// When the controller last saw an edit of the schedule.
     pub(crate) fn edited_at(&self) -> Option<WallTime> {
-        self.cutoff.map(|(cutoff, _)| cutoff.at)
+        self.scheduling.cutoff.map(|(cutoff, _)| cutoff.at)
     }
 
     /// The scheduled time up to which skips have been recorded.
     pub(crate) fn skipped_through(&self, now: WallTime) -> Option<WallTime> {
         let last_skip = self.skipped().map(|runs| runs.last).max();
-        let last_dropped = self.trimmed_through.filter(|at| *at <= now);
+        let last_dropped = self.log.trimmed_through.filter(|at| *at <= now);
         last_skip.max(last_dropped)
     }
 
     /// The latest scheduled time of a successful run, requested runs included.
     pub(crate) fn succeeded_through(&self) -> Option<WallTime> {
         let successes = self.finished().filter(|run| run.result == JobResult::Succeeded);
-        successes.map(|run| run.at).max().max(self.dropped_success)
+        successes.map(|run| run.at).max().max(self.log.dropped_success)
     }
 
     /// Like [`Self::succeeded_through`], but also considers the CronJob's `jobs`. Neither a dependent CronJob nor
@@ -246,17 +270,17 @@ impl History {
 
     /// Adds a run that the history [lacks](Self::lacks), and removes the entries that contradict it.
     pub(crate) fn add_finished(&mut self, run: FinishedRun) {
-        self.runs.retain(|record| match record {
+        self.log.runs.retain(|record| match record {
             RunRecord::Finished(old) => !old.is_same(&run),
             RunRecord::Skipped(runs) => run.request.is_some() || !runs.covers(run.at),
         });
         if let Some(id) = &run.request
-            && let Some(progress) = self.requests.iter_mut().find(|progress| progress.id == *id)
+            && let Some(progress) = self.scheduling.requests.iter_mut().find(|progress| progress.id == *id)
         {
             progress.active.retain(|at| *at != run.at);
         }
-        if has_failed(&run) && self.last_failure.as_ref().is_none_or(|last| last.at <= run.at) {
-            self.last_failure = Some(run.clone());
+        if has_failed(&run) && self.log.last_failure.as_ref().is_none_or(|last| last.at <= run.at) {
+            self.log.last_failure = Some(run.clone());
         }
         if run.request.is_none() {
             self.update_consecutive_failures(&run);
@@ -272,16 +296,16 @@ impl History {
         }
         if run.result == JobResult::Succeeded {
             let later_failures = self.scheduled().filter(|other| other.at > run.at && has_failed(other)).count();
-            self.consecutive_failures = self.consecutive_failures.min(later_failures as u32);
+            self.scheduling.consecutive_failures = self.scheduling.consecutive_failures.min(later_failures as u32);
         } else if has_failed(run) {
-            self.consecutive_failures = self.consecutive_failures.saturating_add(1);
+            self.scheduling.consecutive_failures = self.scheduling.consecutive_failures.saturating_add(1);
         }
     }
 
     /// Adds skipped runs. `previous` is the scheduled time just before them. If a range with the same cause ends there,
     /// that range is extended.
     pub(crate) fn add_skipped(&mut self, runs: SkippedRuns, previous: Option<WallTime>) {
-        for record in &mut self.runs {
+        for record in &mut self.log.runs {
             if let RunRecord::Skipped(old) = record
                 && Some(old.last) == previous
                 && old.cause == runs.cause
@@ -293,15 +317,15 @@ impl History {
     }
 
     fn push(&mut self, record: RunRecord) {
-        self.runs.reserve_exact(1);
-        self.runs.push(record);
+        self.log.runs.reserve_exact(1);
+        self.log.runs.push(record);
     }
 
     /// Replaces the range that covers `at` by `rest`.
     pub(crate) fn split_skipped(&mut self, at: WallTime, rest: Vec<SkippedRuns>) {
         let covers = |record: &RunRecord| matches!(record, RunRecord::Skipped(runs) if runs.covers(at));
-        if let Some(index) = self.runs.iter().position(covers) {
-            self.runs.splice(index..=index, rest.into_iter().map(RunRecord::Skipped));
+        if let Some(index) = self.log.runs.iter().position(covers) {
+            self.log.runs.splice(index..=index, rest.into_iter().map(RunRecord::Skipped));
         }
     }
 
@@ -312,29 +336,29 @@ impl History {
 
     /// The latest time at which a recorded run was scheduled or has ended.
     fn last_recorded(&self) -> Option<WallTime> {
-        let scheduled = self.runs.iter().filter_map(RunRecord::last);
-        scheduled.chain(self.finished().filter_map(FinishedRun::end)).max().max(self.trimmed_through)
+        let scheduled = self.log.runs.iter().filter_map(RunRecord::last);
+        scheduled.chain(self.finished().filter_map(FinishedRun::end)).max().max(self.log.trimmed_through)
     }
 
     /// Adds what only `local`, the controller's copy in memory, has. Where the outcomes differ, those of `self` win.
     pub(crate) fn merge(&mut self, local: &Self) {
         self.merge_runs(local);
-        self.closed_through = self.closed_through.max(local.closed_through);
-        self.dropped_success = self.dropped_success.max(local.dropped_success);
-        self.adopted = self.adopted.max(local.adopted);
-        self.lapsed = self.lapsed.or(local.lapsed);
+        self.scheduling.closed_through = self.scheduling.closed_through.max(local.scheduling.closed_through);
+        self.log.dropped_success = self.log.dropped_success.max(local.log.dropped_success);
+        self.scheduling.adopted = self.scheduling.adopted.max(local.scheduling.adopted);
+        self.scheduling.lapsed = self.scheduling.lapsed.or(local.scheduling.lapsed);
         self.merge_findings(local);
         // An outdated copy of the history must not end a pause.
-        if local.paused.is_some() && self.paused.is_none() {
-            self.paused = local.paused;
-            self.resume = local.resume;
+        if local.scheduling.paused.is_some() && self.scheduling.paused.is_none() {
+            self.scheduling.paused = local.scheduling.paused;
+            self.scheduling.resume = local.scheduling.resume;
         }
-        if let Some(local_error) = &local.create_error
-            && self.create_error.as_ref().is_none_or(|error| error.at < local_error.at)
+        if let Some(local_error) = &local.scheduling.create_error
+            && self.scheduling.create_error.as_ref().is_none_or(|error| error.at < local_error.at)
         {
-            self.create_error = Some(local_error.clone());
+            self.scheduling.create_error = Some(local_error.clone());
         }
-        for local_progress in &local.requests {
+        for local_progress in &local.scheduling.requests {
             let progress = self.progress_mut(&local_progress.id);
             if (progress.through, progress.done) < (local_progress.through, local_progress.done) {
                 progress.clone_from(local_progress);
@@ -343,8 +367,8 @@ impl History {
     }
 
     fn merge_runs(&mut self, local: &Self) {
-        let recorded_through = self.runs.iter().filter_map(RunRecord::last).max().max(self.trimmed_through);
-        for record in &local.runs {
+        let recorded_through = self.log.runs.iter().filter_map(RunRecord::last).max().max(self.log.trimmed_through);
+        for record in &local.log.runs {
             match record {
                 RunRecord::Finished(run) if self.awaits(run) && self.lacks(run) => self.add_finished(run.clone()),
                 RunRecord::Finished(_) => {}

@@ -51,7 +51,10 @@ pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
 pub(crate) use excerpt::{best_line, error_line, excerpt, first_error_word};
 pub use failure::ApiFailure;
 pub(crate) use failure::LONGEST_ADMISSION;
-pub(crate) use history::{Blocked, CreateError, Cutoff, History, RunRequestProgress, StoredHistory, TrimmedEnds};
+pub(crate) use history::{
+    Blocked, CreateError, Cutoff, History, ReportState, RunLog, RunRequestProgress, SchedulingState, StoredHistory,
+    TrimmedEnds,
+};
 pub(crate) use incident::{Health, Incident, IncidentCondition, Stuck, SuccessClock, Suspension};
 pub use invalid::InvalidReason;
 pub use job::{Finish, Job, OwnerReference};

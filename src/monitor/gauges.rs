@@ -7,18 +7,18 @@ use crate::reconcile::HistoryHandle;
 pub(super) fn gauges(handle: &mut HistoryHandle<'_, '_>, assessment: &Assessment) -> CronJobGauges {
     let (next_run, is_ours) = (handle.next_start(), handle.role() == Role::Runs);
     let (cronjob, history) = (handle.stored(), handle.history());
-    let paused = history.paused.map(|since| (since, Reason::Failures));
-    let blocked = history.blocked.as_ref().map(|blocked| (blocked.since, blocked.cause.reason)).or(paused);
+    let paused = history.scheduling.paused.map(|since| (since, Reason::Failures));
+    let blocked = history.scheduling.blocked.as_ref().map(|blocked| (blocked.since, blocked.cause.reason)).or(paused);
     CronJobGauges {
         unhealthy: Some(assessment.health()).filter(|health| health.is_unhealthy()),
         next_run,
         last_success: cronjob.status.last_successful_time,
         success_expected: assessment.success_expected,
-        waits_for: history.blocked.as_ref().and_then(|blocked| match blocked.cause.reason {
+        waits_for: history.scheduling.blocked.as_ref().and_then(|blocked| match blocked.cause.reason {
             Reason::Pool => Some(cronjob.pool()?.name.clone()),
             _ => blocked.cause.upstream().cloned(),
         }),
-        consecutive_failures: history.consecutive_failures,
+        consecutive_failures: history.scheduling.consecutive_failures,
         blocked: blocked.filter(|_| assessment.stop.is_none()),
         invalid_annotations: is_ours && handle.has_invalid_annotations(),
         has_policy: is_ours && cronjob.policy().is_set,

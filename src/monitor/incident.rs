@@ -19,15 +19,15 @@ const STORE_DELIVERY_AFTER: TimeDelta = TimeDelta::seconds(5);
 
 /// The notifications that may be sent now.
 pub(crate) fn announcements<'h>(handle: &'h HistoryHandle<'_, '_>) -> &'h [Announcement] {
-    if unstored_until(handle).is_some() { &[] } else { &handle.history().unsent }
+    if unstored_until(handle).is_some() { &[] } else { &handle.history().reports.unsent }
 }
 
 /// Until when the notifications wait for the history to be written, or `None` if they need not wait. The incident is
 /// stored first, because a new leader could not report the end of an incident that it does not know.
 pub(super) fn unstored_until(handle: &HistoryHandle<'_, '_>) -> Option<WallTime> {
     let (history, stored) = (handle.history(), handle.stored().history.get());
-    let is_stored = |change: &Announcement| stored.unsent.iter().any(|known| known.is_same(change));
-    let changes = history.unsent.iter().filter(|change| change.to.is_some() && !is_stored(change));
+    let is_stored = |change: &Announcement| stored.reports.unsent.iter().any(|known| known.is_same(change));
+    let changes = history.reports.unsent.iter().filter(|change| change.to.is_some() && !is_stored(change));
     let since = changes.filter_map(|change| change.time).min()?;
     if !handle.can_be_stored() || !history.can_store_all_unsent() {
         return None;
@@ -44,11 +44,11 @@ pub(super) fn update_clocks(handle: &mut HistoryHandle<'_, '_>, assessment: &Ass
     if !handle.is_followed() {
         return;
     }
-    if handle.history().suspension != assessment.suspension {
-        handle.edit_and_flush().suspension = assessment.suspension;
+    if handle.history().reports.suspension != assessment.suspension {
+        handle.reports_and_flush().suspension = assessment.suspension;
     }
-    if handle.history().success_clock.as_deref() != assessment.success_clock.as_ref() {
-        handle.edit_lazily().success_clock = assessment.success_clock.map(Box::new);
+    if handle.history().reports.success_clock.as_deref() != assessment.success_clock.as_ref() {
+        handle.reports_lazily().success_clock = assessment.success_clock.map(Box::new);
     }
 }
 
@@ -56,23 +56,24 @@ impl Monitor<'_> {
     /// Records which receivers are done with each notification, so that the next leader sends it only to the others. If
     /// the write is deferred, returns when it will be due.
     pub(super) fn record_deliveries(&self, handle: &mut HistoryHandle<'_, '_>) -> Option<WallTime> {
-        let mut unsent = handle.history().unsent.clone();
+        let mut unsent = handle.history().reports.unsent.clone();
         let mut oldest_unstored = None;
         for announcement in &mut unsent {
             announcement.add_settled(&self.sources.settled_receivers(&announcement.key(&handle.stored().uid)));
-            let stored = handle.stored().history.get().unsent.iter().find(|stored| stored.is_same(announcement));
+            let stored =
+                handle.stored().history.get().reports.unsent.iter().find(|stored| stored.is_same(announcement));
             if stored.is_some_and(|stored| stored.settled != announcement.settled) {
                 oldest_unstored = oldest_unstored.or(announcement.time);
             }
         }
-        if unsent != handle.history().unsent {
-            handle.edit_lazily().unsent = unsent;
+        if unsent != handle.history().reports.unsent {
+            handle.reports_lazily().unsent = unsent;
         }
         let since = oldest_unstored?;
         if (handle.time() - since).abs() < STORE_DELIVERY_AFTER {
             return Some(since + STORE_DELIVERY_AFTER);
         }
-        handle.edit_and_flush();
+        handle.flush();
         None
     }
 
@@ -85,7 +86,10 @@ impl Monitor<'_> {
         now: WallTime,
     ) {
         let history = handle.history();
-        if history.incident.is_none() && history.unsent.is_empty() && assessment.reasons().next().is_none() {
+        if history.reports.incident.is_none()
+            && history.reports.unsent.is_empty()
+            && assessment.reasons().next().is_none()
+        {
             return;
         }
         let has_receivers = !route.0.is_empty();
@@ -97,12 +101,12 @@ impl Monitor<'_> {
         // Without receivers, the incident can wait for the next write. The exception is the cause of a stuck Job, which
         // the CLI commands need at once.
         let is_needed = has_receivers || has_stuck_cause(&incident) || has_stuck_cause(history.incident());
-        let needs_write = unsent != history.unsent || is_needed && incident != *history.incident();
+        let needs_write = unsent != history.reports.unsent || is_needed && incident != *history.incident();
         let incident = incident.without_old(now);
         if needs_write || incident != *history.incident() {
-            let history = if needs_write { handle.edit_and_flush() } else { handle.edit_lazily() };
-            history.incident = (incident != Incident::NONE).then(|| Box::new(incident));
-            history.unsent = unsent;
+            let reports = if needs_write { handle.reports_and_flush() } else { handle.reports_lazily() };
+            reports.incident = (incident != Incident::NONE).then(|| Box::new(incident));
+            reports.unsent = unsent;
         }
     }
 }

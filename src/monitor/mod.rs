@@ -184,7 +184,7 @@ impl<'a> Monitor<'a> {
         self.revisit_at = review.revisit_at;
         incident::update_clocks(handle, &review.assessment);
         if self.awaits_evidence {
-            if !route.0.is_empty() || handle.history().last_failure.is_some() {
+            if !route.0.is_empty() || handle.history().log.last_failure.is_some() {
                 review.assessment.look_again_at = Some(handle.time() + RECHECK_EVIDENCE_AFTER);
             }
         } else if !review.is_ahead {
@@ -214,25 +214,22 @@ impl<'a> Monitor<'a> {
     /// Stores whether logs are read, so that `explain` gives the right advice. Only a failure makes that worth a write.
     fn record_log_setting(&self, handle: &mut HistoryHandle<'_, '_>) {
         let (history, reads_logs) = (handle.history(), self.sources.reads_logs());
-        let has_failure = history.finished().chain(&history.last_failure).any(|run| run.result != JobResult::Succeeded)
-            || history.incident().stuck.is_some();
-        if has_failure && history.reads_logs != reads_logs && handle.is_followed() {
-            handle.edit_and_flush().reads_logs = reads_logs;
+        let has_failure =
+            history.finished().chain(&history.log.last_failure).any(|run| run.result != JobResult::Succeeded)
+                || history.incident().stuck.is_some();
+        if has_failure && history.reports.reads_logs != reads_logs && handle.is_followed() {
+            handle.reports_and_flush().reads_logs = reads_logs;
         }
     }
 
     /// Removes container output from the history that matches the current patterns or exceeds the current limits. If
     /// the stored history has any, it is written at once.
     fn limit_output(&self, handle: &mut HistoryHandle<'_, '_>) {
-        if let Some(masked) = handle.history().with_output(|output| self.sources.mask_again(output)) {
-            *handle.edit_and_flush() = masked;
-        }
+        handle.mask_output(|output| self.sources.mask_again(output));
         let limits = self.sources.output_limits(handle.stored());
-        if let Some(limited) = handle.history().with_output_within(limits) {
-            *handle.edit_lazily() = limited;
-        }
+        handle.limit_output(limits);
         if handle.stored().history.get().with_output_within(limits).is_some() {
-            handle.edit_and_flush();
+            handle.flush();
         }
     }
 

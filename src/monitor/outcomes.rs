@@ -60,7 +60,7 @@ impl Monitor<'_> {
             run = removal::classified(handle, run, job);
         }
         let run = self.with_output(handle, run, job);
-        handle.edit_lazily().amend(&run);
+        handle.amend(&run);
         if let Some(job) = known
             && self.awaits_evidence
             && run.result != JobResult::Succeeded
@@ -85,7 +85,8 @@ impl Monitor<'_> {
         let explained = if has_specific_cause(&explained) { explained } else { run.clone() };
         let explained = self.with_output(handle, explained, &job);
         if explained.cause != run.cause {
-            handle.edit_and_flush().amend(&explained);
+            handle.amend(&explained);
+            handle.flush();
             run = explained;
         }
         let record = RunRecord::Finished(FinishedRun { result: run.reported_result(), ..run });
@@ -98,10 +99,9 @@ impl Monitor<'_> {
             return;
         }
         let outage = self.sources.api_outage();
-        if let Some(entry) = handle.edit_lazily().skipped_at_mut(runs.last) {
-            entry.api_server_down =
-                outage.is_some_and(|outage| outage.contains(&entry.first) && outage.contains(&entry.last));
-        }
+        handle.mark_outage(runs.last, |entry| {
+            outage.is_some_and(|outage| outage.contains(&entry.first) && outage.contains(&entry.last))
+        });
     }
 
     /// Records what `review` has found.
@@ -110,7 +110,7 @@ impl Monitor<'_> {
         // Jobs that ended before observation began, or before the last stored run, are added to the history but cause
         // no metrics or notifications.
         let since = match is_observed {
-            true => handle.history().observed,
+            true => handle.history().scheduling.observed,
             false => handle.stored().history.get().finished().filter_map(FinishedRun::end).max(),
         };
         for outcome in std::mem::take(&mut review.outcomes) {
@@ -125,7 +125,7 @@ impl Monitor<'_> {
         }
         let mut effects = self.handle_notices(handle);
         if let Some((mark, message)) = review.wrong_zone.take() {
-            handle.edit_and_flush().wrong_zone = Some(mark);
+            handle.reports_and_flush().wrong_zone = Some(mark);
             let (event_type, reason) = (EventType::Warning, "TimeZoneDiffers");
             effects.push(Effect::Event(EventContent { event_type, reason, message, due_minutes: None }));
         }
@@ -139,7 +139,7 @@ impl Monitor<'_> {
     fn announce(&self, handle: &mut HistoryHandle<'_, '_>, record: &RunRecord, failures_in_a_row: u32) {
         let Some(event) = Announcement::of(record, failures_in_a_row, handle.now().trunc_subsecs(0)) else { return };
         if self.sources.route(handle.stored()).of(event.kind, None).next().is_some() {
-            handle.edit_and_flush().unsent.push(event);
+            handle.reports_and_flush().unsent.push(event);
         }
     }
 
@@ -152,7 +152,8 @@ impl Monitor<'_> {
         let run = self.with_cause(run, job, self.sources.find_job(job).as_deref());
         if has_specific_cause(&run) {
             let run = self.with_output(handle, run, job);
-            handle.edit_and_flush().amend(&run);
+            handle.amend(&run);
+            handle.flush();
         }
     }
 
@@ -172,7 +173,8 @@ impl Monitor<'_> {
             log.add_to(&log.container.job, &mut cause);
             let cause = Some(Arc::new(cause.with_output_within(limit)));
             if cause != run.cause {
-                handle.edit_and_flush().amend(&FinishedRun { cause, ..run.clone() });
+                handle.amend(&FinishedRun { cause, ..run.clone() });
+                handle.flush();
             }
         }
     }

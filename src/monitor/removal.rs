@@ -16,7 +16,7 @@ pub(super) fn classified(handle: &mut HistoryHandle<'_, '_>, run: FinishedRun, j
     let deleted_before = earlier.last().filter(|previous| previous.removal != Removal::Unseen).cloned();
     let has_failed = deleted_before.is_some() || run.cause.as_deref().is_some_and(is_failed_attempt);
     if let Some(previous) = deleted_before {
-        handle.edit_lazily().amend(&FinishedRun { removal: Removal::Failed, ..previous });
+        handle.amend(&FinishedRun { removal: Removal::Failed, ..previous });
     }
     FinishedRun { removal: if has_failed { Removal::Failed } else { Removal::Unfinished }, ..run }
 }

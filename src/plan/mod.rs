@@ -118,7 +118,7 @@ impl Plan {
     /// The pending runs according to the status and the run history that are stored on the API server.
     pub(crate) fn stored_pending_runs(&self) -> Result<PendingRuns, &InvalidSchedule> {
         let (cronjob, history) = (self.cronjob(), self.cronjob.history.get());
-        let cutoff = history.cutoff.filter(|(_, schedule)| *schedule == fingerprint(cronjob));
+        let cutoff = history.scheduling.cutoff.filter(|(_, schedule)| *schedule == fingerprint(cronjob));
         self.pending_runs_after(cronjob.status.last_schedule_time, cutoff.map(|(cutoff, _)| cutoff), history)
     }
 
@@ -134,7 +134,7 @@ impl Plan {
         // Catching up must not revive runs that already have an outcome.
         let catches_up = matches!(self.cronjob.policy().missed_runs, MissedRuns::All { .. });
         let skipped = catches_up.then(|| history.skipped_through(pending_runs.now())).flatten();
-        Ok(pending_runs.after_run(last_run).with_cutoff(cutoff).closed(history.closed_through.max(skipped)))
+        Ok(pending_runs.after_run(last_run).with_cutoff(cutoff).closed(history.scheduling.closed_through.max(skipped)))
     }
 
     /// Like [`Self::stored_pending_runs`], but `None` if there is a [`RunHold`].

@@ -69,7 +69,7 @@ impl CronJobObject {
 
     /// The lapse of a CronJob that `history` shows as adopted, and that has lost one of the two signs of adoption.
     pub(crate) fn half_adoption(&self, history: &History) -> Option<Lapse> {
-        let adopted = history.adopted.max(history.lapsed)?;
+        let adopted = history.scheduling.adopted.max(history.scheduling.lapsed)?;
         match self.adoption {
             // After a later run it was released, and the deadline of 0 is a user's own.
             Adoption::DeadlineOnly if self.status.last_schedule_time <= Some(adopted) => Some(Lapse::LostLabel),
@@ -121,8 +121,8 @@ impl CronJobObject {
     /// annotation, or giving `resume` a new value, ends the pause.
     pub(crate) fn is_paused_after_failures(&self) -> bool {
         let (policy, history) = (self.policy(), self.history.get());
-        let is_resumed = policy.resume.is_some() && policy.resume != history.resume;
-        history.paused.is_some() && policy.pause_after_failures.is_some() && !is_resumed
+        let is_resumed = policy.resume.is_some() && policy.resume != history.scheduling.resume;
+        history.scheduling.paused.is_some() && policy.pause_after_failures.is_some() && !is_resumed
     }
 
     /// The cutoff to assume if the schedule of an observed CronJob was edited after the last write of its history.
@@ -132,8 +132,8 @@ impl CronJobObject {
     /// to be due before the next one that the history names.
     pub(crate) fn unstored_edit(&self, now: WallTime) -> Option<Cutoff> {
         let history = self.history.get();
-        let is_edited = history.observed_schedule.is_some_and(|stored| stored != fingerprint(self));
-        let has_timer_fired = history.next.is_some_and(|next| next <= now);
+        let is_edited = history.scheduling.observed_schedule.is_some_and(|stored| stored != fingerprint(self));
+        let has_timer_fired = history.scheduling.next.is_some_and(|next| next <= now);
         (is_edited && !has_timer_fired).then_some(Cutoff { at: now, pending: None })
     }
 

@@ -40,7 +40,7 @@ impl RunId {
 
     /// The requested runs that have started and have no outcome yet, each with the time under which `history` lists it.
     pub(crate) fn open_in(history: &History) -> impl Iterator<Item = (Self, WallTime)> {
-        history.requests.iter().flat_map(|RunRequestProgress { id, is_backfill, active, .. }| {
+        history.scheduling.requests.iter().flat_map(|RunRequestProgress { id, is_backfill, active, .. }| {
             active.iter().map(|at| (Self::requested(id, *is_backfill, *at), *at))
         })
     }

@@ -74,7 +74,7 @@ impl Plan {
     pub(crate) fn needed_for(&self, at: WallTime) -> Option<WallTime> {
         let newest = newest_up_to(self.pending_runs().ok()?, at)?;
         // After an edit of the schedule, its times before the edit never run, so the last run is needed instead.
-        let cutoff = self.cronjob.history.get().cutoff;
+        let cutoff = self.cronjob.history.get().scheduling.cutoff;
         let is_cut_off = cutoff.is_some_and(|(cutoff, _)| newest <= cutoff.at && cutoff.pending != Some(newest));
         Some(self.cronjob.status.last_schedule_time.filter(|_| is_cut_off).map_or(newest, |last| last.min(newest)))
     }

@@ -213,7 +213,7 @@ impl Analysis<'_> {
             None if run.cause.is_some() => Vec::new(),
             None if self.is_queued(run) => vec![self.for_queue()],
             None if run.outcome == RunOutcome::Unknown
-                && Some(run.scheduled_time) <= self.history().trimmed_through =>
+                && Some(run.scheduled_time) <= self.history().log.trimmed_through =>
             {
                 vec![advise(format!(
                     "Search the controller's log for {job}. A cloudevents receiver can keep every outcome."
@@ -385,7 +385,7 @@ impl Analysis<'_> {
                 advice.push(suggest_kubectl(text, format!("{annotate} {PREFIX}keep-output=true --overwrite")));
             }
         }
-        let is_observed_without_logs = self.snapshot.is_observed() && !self.history().reads_logs;
+        let is_observed_without_logs = self.snapshot.is_observed() && !self.history().reports.reads_logs;
         if is_observed_without_logs && !has_output_policy(&cronjob.spec.template) {
             advice.push(advise("To keep the end of the log, the controller needs the chart value readLogs=true."));
         }

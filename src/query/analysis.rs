@@ -41,7 +41,7 @@ impl CronJobSnapshot {
 
     /// Whether another controller runs it, and ours has recorded its runs.
     pub(crate) fn is_observed(&self) -> bool {
-        self.cronjob.controller == Controller::Other && self.cronjob.history.get().observed.is_some()
+        self.cronjob.controller == Controller::Other && self.cronjob.history.get().scheduling.observed.is_some()
     }
 
     /// Whether it is adopted although no Lease of the controller was found.
@@ -62,7 +62,7 @@ impl CronJobSnapshot {
 
     /// The calendar as the controller sees it. A user may be allowed to read a ConfigMap that the controller may not.
     fn calendar_of_controller(&self) -> Option<Arc<Calendar>> {
-        if self.cronjob.history.get().calendar_unreadable {
+        if self.cronjob.history.get().scheduling.calendar_unreadable {
             return self.cronjob.calendar().map(|key| Arc::new(Calendar::unreadable(key)));
         }
         self.calendar.clone()
@@ -75,7 +75,8 @@ impl CronJobSnapshot {
         let Some(cutoff) = cronjob.unstored_edit(now).filter(|_| self.is_observed()) else {
             return Cow::Borrowed(cronjob);
         };
-        let history = History { cutoff: Some((cutoff, fingerprint(cronjob))), ..cronjob.history.get().clone() };
+        let mut history = cronjob.history.get().clone();
+        history.scheduling.cutoff = Some((cutoff, fingerprint(cronjob)));
         Cow::Owned(CronJobObject { history: StoredHistory::Valid(history.into()), ..cronjob.clone() })
     }
 
@@ -140,7 +141,7 @@ impl<'a> Analysis<'a> {
         let recorded = recorded::runs(snapshot, as_of.now, evidence);
         let newest = recorded.iter().filter(|run| run.request.is_none()).map(Run::last_time).max();
         let plan = snapshot.plan(as_of);
-        let trimmed = snapshot.cronjob.history.get().trimmed_through;
+        let trimmed = snapshot.cronjob.history.get().log.trimmed_through;
         let pending_runs =
             plan.stored_pending_runs().map(|runs| runs.after_run(newest).closed(trimmed)).map_err(Clone::clone);
         let candidate = pending_runs.as_ref().ok().and_then(|pending_runs| pending_runs.candidate(&mut Budget::full()));

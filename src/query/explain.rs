@@ -312,7 +312,7 @@ impl Analysis<'_> {
     /// Why the Job of `run` was not created when it was `due`.
     fn delay_cause(&self, run: &Run, due: WallTime) -> String {
         let history = self.history();
-        if let Some(error) = &history.create_error
+        if let Some(error) = &history.scheduling.create_error
             && error.at == run.scheduled_time
         {
             return format!("{}: {}", text::cause(&Reason::CreateFailed.into(), false), error.message);

@@ -154,7 +154,7 @@ impl Analysis<'_> {
 
     /// Whether the run history has dropped its entries up to the time `at`.
     fn has_left_history(&self, at: WallTime) -> bool {
-        Some(at) <= self.history().trimmed_through
+        Some(at) <= self.history().log.trimmed_through
     }
 
     /// Whether the deadline has only just passed, so that a create which another controller sent in time may still
@@ -234,14 +234,14 @@ impl Analysis<'_> {
             Some(RunHold::Failures) => (Reason::Failures, None),
             _ => (pending_runs.exclusion(at)?, None),
         };
-        let stored = self.history().blocked.as_ref();
+        let stored = self.history().scheduling.blocked.as_ref();
         let is_stored = stored.is_some_and(|blocked| blocked.cause.reason == reason && blocked.since <= at);
         Some(NoStart::new(reason, detail.as_ref(), if is_stored { RunSource::History } else { RunSource::Inferred }))
     }
 
     /// A stored suspension of an observed CronJob, if it overlaps the period in which the run could have started.
     fn suspended(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<NoStart> {
-        let suspension = self.history().suspension.filter(|_| self.snapshot.is_observed())?;
+        let suspension = self.history().reports.suspension.filter(|_| self.snapshot.is_observed())?;
         let overlaps =
             at <= suspension.until.unwrap_or(self.now) && suspension.since <= self.last_chance(pending_runs, at);
         overlaps.then(|| NoStart::new(Reason::Suspended, None, RunSource::History))
@@ -304,11 +304,11 @@ impl Analysis<'_> {
     /// A failed attempt to create the Job.
     fn rejected(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<NoStart> {
         let history = self.history();
-        if let Some(error) = history.create_error.as_ref().filter(|error| error.at == at) {
+        if let Some(error) = history.scheduling.create_error.as_ref().filter(|error| error.at == at) {
             return Some(NoStart::new(Reason::CreateFailed, Some(&error.message), RunSource::History));
         }
         let name = crate::model::job_name(&self.cronjob.key.name, at);
-        if let Some(blocked) = &history.blocked
+        if let Some(blocked) = &history.scheduling.blocked
             && blocked.cause.reason == Reason::NameTaken
             && blocked.cause.job.as_deref() == Some(name.as_str())
         {

@@ -153,11 +153,12 @@ impl CronJobSnapshot {
     /// position.
     pub(super) fn queue_entry(&self) -> Option<(WallTime, Arc<str>, Flavor)> {
         let history = self.cronjob.history.get();
-        let waits_for_upstream = history.blocked.as_ref().is_some_and(|blocked| blocked.cause.upstream().is_some());
+        let waits_for_upstream =
+            history.scheduling.blocked.as_ref().is_some_and(|blocked| blocked.cause.upstream().is_some());
         if waits_for_upstream {
             return None;
         }
-        Some((history.queued?, self.cronjob.key.name.clone(), self.cronjob.flavor))
+        Some((history.scheduling.queued?, self.cronjob.key.name.clone(), self.cronjob.flavor))
     }
 
     /// Its Jobs that hold a slot, each with its pool.
@@ -195,7 +196,7 @@ impl CronJobSnapshot {
     fn unusable_upstream(&self, neighbours: &dyn Neighbours) -> Option<BrokenChain> {
         // An upstream without a history may still be observed, which only the controller knows. So it counts as
         // unobserved only if the controller holds this CronJob's runs for an invalid annotation.
-        let blocked = self.cronjob.history.get().blocked.as_ref();
+        let blocked = self.cronjob.history.get().scheduling.blocked.as_ref();
         let is_held = blocked.is_some_and(|blocked| blocked.cause.reason == Reason::InvalidAnnotation);
         for name in self.after() {
             match self.upstream(neighbours, name) {

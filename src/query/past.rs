@@ -113,8 +113,8 @@ impl Analysis<'_> {
         if self.snapshot.cronjob.controller == Controller::Other && !self.snapshot.is_observed() {
             return None;
         }
-        let mut stored = history.days.clone();
-        for record in &history.runs {
+        let mut stored = history.log.days.clone();
+        for record in &history.log.runs {
             stored.count(record);
         }
         let listed = self.count_recorded_runs();

@@ -33,7 +33,7 @@ pub(super) fn runs(snapshot: &CronJobSnapshot, now: WallTime, evidence: &Evidenc
     let stopped = history.finished().filter(|run| matches!(run.result, JobResult::TimedOut | JobResult::Replaced));
     let candidates = (stopped.map(|run| of_entry(snapshot, run)))
         .chain(finished.into_iter().map(of_job))
-        .chain(history.finished().chain(&history.last_failure).map(|run| of_entry(snapshot, run)))
+        .chain(history.finished().chain(&history.log.last_failure).map(|run| of_entry(snapshot, run)))
         .chain(unfinished.into_iter().map(of_job))
         .chain(of_events(cronjob, evidence))
         .chain(of_status(snapshot));
@@ -46,7 +46,7 @@ pub(super) fn runs(snapshot: &CronJobSnapshot, now: WallTime, evidence: &Evidenc
     // `last_miss` has left the history's entries, so it is not corrected if its run starts after all.
     let has_started =
         |runs: &SkippedRuns| by_job.contains_key(&(Some(job_name(&cronjob.key.name, runs.last).into()), None));
-    let skips = history.skipped().chain(history.last_miss.as_deref().filter(|runs| !has_started(runs)));
+    let skips = history.skipped().chain(history.log.last_miss.as_deref().filter(|runs| !has_started(runs)));
     let mut runs: Vec<_> = by_job.into_values().chain(skips.map(|runs| of_skips(history, runs))).collect();
     runs.sort_by_key(|run| Reverse((run.scheduled_time, run.created())));
     for log in &evidence.logs {
@@ -68,7 +68,7 @@ impl CronJobSnapshot {
 }
 
 fn entry_of<'a>(history: &'a History, key: &RunKey) -> Option<&'a FinishedRun> {
-    history.finished().chain(&history.last_failure).find(|run| run.key().is_same(key))
+    history.finished().chain(&history.log.last_failure).find(|run| run.key().is_same(key))
 }
 
 /// The output of a container that `history` stores for `run`.
@@ -95,7 +95,7 @@ pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobObject) -> Option
 /// Whether the run that was scheduled `at` had ended before `job` was created under the name of its Job.
 pub(super) fn is_created_again(history: &History, at: WallTime, job: &JobObject) -> bool {
     let mut entries =
-        history.finished().chain(&history.last_failure).filter(|run| run.request.is_none() && run.at == at);
+        history.finished().chain(&history.log.last_failure).filter(|run| run.request.is_none() && run.at == at);
     let is_recorded_as_manual =
         || history.finished().any(|run| run.job.as_ref() == Some(&job.key.name) && Some(run.at) == job.creation_time);
     entries.any(|run| run.end().is_some_and(|end| Some(end) < job.creation_time)) || is_recorded_as_manual()
@@ -316,7 +316,7 @@ fn of_skips(history: &History, runs: &SkippedRuns) -> Run {
     let mut message =
         if runs.api_server_down { text::API_SERVER_DOWN.to_owned() } else { text::cause(&runs.cause, false) };
     if runs.cause.reason == Reason::CreateFailed
-        && let Some(error) = &history.create_error
+        && let Some(error) = &history.scheduling.create_error
         && error.at >= runs.first
     {
         message = if error.at == runs.first {

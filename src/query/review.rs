@@ -117,7 +117,7 @@ impl Analysis<'_> {
             return None;
         }
         let hash = self.zone_hash();
-        if self.history().wrong_zone == Some(hash) {
+        if self.history().reports.wrong_zone == Some(hash) {
             return None;
         }
         Some((hash, self.zone_warning()))
@@ -225,7 +225,9 @@ impl Analysis<'_> {
     fn review_skips(&self, pending_runs: &PendingRuns, watch: &Watch, review: &mut Review) {
         let history = self.history();
         let known_through = history.skipped_through(self.now).max(history.edited_at());
-        let Some(start) = known_through.max(history.observed).max(self.cronjob.creation_time) else { return };
+        let Some(start) = known_through.max(history.scheduling.observed).max(self.cronjob.creation_time) else {
+            return;
+        };
         let mut last_seen = known_through;
         for at in pending_runs.times_after(pending_runs.align(start)).take(LONGEST_GAP) {
             let previous = last_seen.replace(at);
@@ -293,7 +295,7 @@ impl Analysis<'_> {
         if reason.by_user() {
             return None;
         }
-        let since = match &self.history().blocked {
+        let since = match &self.history().scheduling.blocked {
             Some(stored) if stored.cause.reason == reason => stored.since,
             _ => at,
         };

@@ -126,7 +126,7 @@ impl CronJobSnapshot {
 impl Analysis<'_> {
     /// The wait that the controller has stored in the history for the run scheduled `at`.
     pub(super) fn stored_wait(&self, at: WallTime) -> Option<SkipCause> {
-        let blocked = self.history().blocked.as_ref()?;
+        let blocked = self.history().scheduling.blocked.as_ref()?;
         if !blocked.cause.reason.is_wait() || blocked.since > at {
             return None;
         }

@@ -56,7 +56,7 @@ impl Analysis<'_> {
     /// Whether the controller in charge seems to use other scheduled times, so that a time without a Job may never have
     /// been due. This ends once a run is overdue in every time zone.
     pub(super) fn has_other_times(&self) -> bool {
-        let is_stored = self.snapshot.is_observed() && self.history().wrong_zone == Some(self.zone_hash());
+        let is_stored = self.snapshot.is_observed() && self.history().reports.wrong_zone == Some(self.zone_hash());
         if !is_stored && self.unexpected_run().is_none() {
             return false;
         }

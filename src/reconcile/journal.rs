@@ -67,10 +67,10 @@ impl Journal {
     /// Drops the progress of the oldest finished run request (a manual run or backfill) whose annotation was removed,
     /// once there are more than `History::KEPT` of those. `is_present` looks up the annotation by request id.
     pub(super) fn forget_requests(&mut self, is_present: impl Fn(&str) -> bool) {
-        let requests = self.history().requests.iter().enumerate();
+        let requests = self.history().scheduling.requests.iter().enumerate();
         let mut removed = requests.filter(|(_, progress)| progress.active.is_empty() && !is_present(&progress.id));
         if let Some((oldest, _)) = removed.next().filter(|_| removed.count() >= History::KEPT) {
-            self.edit_lazily().requests.remove(oldest);
+            self.edit_lazily().scheduling.requests.remove(oldest);
         }
     }
 
@@ -106,7 +106,7 @@ impl Journal {
             let local = self.working.replace(stored.clone());
             if let Some(local) = local.filter(|local| local != stored) {
                 self.edit_lazily().merge(&local);
-                self.dirty |= known.is_some() && self.history().incident != stored.incident;
+                self.dirty |= known.is_some() && self.history().reports.incident != stored.reports.incident;
             }
         }
         if self.history() == &**stored {
@@ -141,42 +141,42 @@ impl Journal {
     /// Sets why runs are not starting. This needs a write only if the reason cannot be derived later from the CronJob
     /// and its Jobs: it lasts until a user edits the CronJob (`is_hold`), or it lies in other objects (`is_wait`).
     pub(super) fn set_blocked(&mut self, blocked: Option<Blocked>) {
-        let old = &self.history().blocked;
+        let old = &self.history().scheduling.blocked;
         if *old != blocked {
             let mut reasons = old.iter().chain(&blocked).map(|blocked| blocked.cause.reason);
             self.dirty |= reasons.any(|reason| reason.is_hold() || reason.is_wait() || reason == Reason::NameTaken);
-            self.edit_lazily().blocked = blocked;
+            self.edit_lazily().scheduling.blocked = blocked;
         }
     }
 
     /// Sets since when the CronJob has waited for a slot in its pool, a limit on Jobs that several CronJobs share.
     pub(super) fn set_queued(&mut self, since: Option<WallTime>) {
-        if self.history().queued != since {
-            self.edit_and_flush().queued = since;
+        if self.history().scheduling.queued != since {
+            self.edit_and_flush().scheduling.queued = since;
         }
     }
 
     /// Stores why the Job of a run could not be created. Keeps the first message for each run, so that retries cause no
     /// writes.
     pub(super) fn set_create_error(&mut self, at: WallTime, message: &str) {
-        if self.history().create_error.as_ref().is_none_or(|error| error.at != at) {
+        if self.history().scheduling.create_error.as_ref().is_none_or(|error| error.at != at) {
             let message = shortened(message.to_owned(), LONGEST_ERROR_BYTES);
-            self.edit_and_flush().create_error = Some(Box::new(CreateError { at, message }));
+            self.edit_and_flush().scheduling.create_error = Some(Box::new(CreateError { at, message }));
         }
     }
 
     /// Stores the hash of the `ping` annotation, if it has changed. That shows a command which has set the annotation
     /// that the controller is running.
     pub(super) fn confirm_ping(&mut self, ping: Option<u32>) {
-        if ping.is_some() && ping != self.history().ping {
-            self.edit_and_flush().ping = ping;
+        if ping.is_some() && ping != self.history().scheduling.ping {
+            self.edit_and_flush().scheduling.ping = ping;
         }
     }
 
     /// Stores whether the controller cannot read the CronJob's calendar, which a command has no other way to learn.
     pub(super) fn set_calendar_unreadable(&mut self, is_unreadable: bool) {
-        if self.history().calendar_unreadable != is_unreadable {
-            self.edit_and_flush().calendar_unreadable = is_unreadable;
+        if self.history().scheduling.calendar_unreadable != is_unreadable {
+            self.edit_and_flush().scheduling.calendar_unreadable = is_unreadable;
         }
     }
 
@@ -184,13 +184,13 @@ impl Journal {
     /// the edit do not start.
     pub(super) fn set_cutoff(&mut self, cutoff: Option<(Cutoff, u32)>) {
         let cutoff = cutoff.map(|(cutoff, schedule)| (Cutoff { at: cutoff.at.trunc_subsecs(0), ..cutoff }, schedule));
-        if self.history().cutoff != cutoff {
-            self.edit_and_flush().cutoff = cutoff;
+        if self.history().scheduling.cutoff != cutoff {
+            self.edit_and_flush().scheduling.cutoff = cutoff;
         }
     }
 
     pub(super) fn trim(&mut self, kept: usize) {
-        if self.history().runs.len() > kept {
+        if self.history().log.runs.len() > kept {
             self.edit_lazily().trim(kept);
         }
     }
@@ -201,20 +201,21 @@ impl Journal {
         let is_ahead = |at: WallTime| Some(at) > last_run && at.signed_duration_since(now) > TimeDelta::minutes(1);
         if self.history().skipped().any(|runs| is_ahead(runs.last)) {
             self.edit_and_flush()
+                .log
                 .runs
                 .retain(|record| !matches!(record, RunRecord::Skipped(runs) if is_ahead(runs.last)));
         }
         // No run up to `closed_through` may start, so a future value would block runs.
-        if self.history().closed_through.is_some_and(is_ahead) {
-            self.edit_and_flush().closed_through = None;
+        if self.history().scheduling.closed_through.is_some_and(is_ahead) {
+            self.edit_and_flush().scheduling.closed_through = None;
         }
         // The ends of the runs that were trimmed from the history, and the counts for each day.
-        let ends = self.history().trimmed_ends;
+        let ends = self.history().log.trimmed_ends;
         if [ends.scheduled, ends.requested].into_iter().flatten().any(|end| end - now > TimeDelta::hours(1)) {
-            self.edit_lazily().trimmed_ends = ends.until(now.trunc_subsecs(0));
+            self.edit_lazily().log.trimmed_ends = ends.until(now.trunc_subsecs(0));
         }
-        if let Some(days) = self.history().days.until(Day(Day::of(now).0 + 1)) {
-            self.edit_lazily().days = days;
+        if let Some(days) = self.history().log.days.until(Day(Day::of(now).0 + 1)) {
+            self.edit_lazily().log.days = days;
         }
         if self.failed_at.is_some_and(|at| (now - at).abs() >= self.retry_delay()) {
             (self.failed_at, self.rejected) = (None, false);
@@ -237,10 +238,11 @@ impl Journal {
             return None;
         }
         let history = self.edit_lazily();
-        (history.next, history.marked, history.observed_schedule) = (next, marked, observed_schedule);
-        history.observed.take_if(|_| observed_schedule.is_none());
+        (history.scheduling.next, history.scheduling.marked, history.scheduling.observed_schedule) =
+            (next, marked, observed_schedule);
+        history.scheduling.observed.take_if(|_| observed_schedule.is_none());
         let mut snapshot = self.working.clone()?;
-        if snapshot.runs.len() > History::KEPT {
+        if snapshot.log.runs.len() > History::KEPT {
             Arc::make_mut(&mut snapshot).trim(History::KEPT);
         }
         if snapshot.may_need_fitting() {
@@ -260,7 +262,7 @@ impl Journal {
     fn retry_delay(&self) -> TimeDelta {
         match self.stored.as_deref().unwrap_or(History::empty()) {
             _ if !self.rejected => RETRY_AFTER,
-            stored if stored.incident == self.history().incident => RETRY_REJECTED_AFTER,
+            stored if stored.reports.incident == self.history().reports.incident => RETRY_REJECTED_AFTER,
             _ => RETRY_INCIDENT_AFTER,
         }
     }

@@ -152,7 +152,7 @@ impl RunLedger {
                 transition = Some(Transition::Final(RunRecord::Skipped(runs)));
             }
             Observation::NotSkipped { rest } => self.journal.edit_and_flush().split_skipped(at, rest),
-            Observation::Closed => self.journal.edit_and_flush().closed_through = Some(at),
+            Observation::Closed => self.journal.edit_and_flush().scheduling.closed_through = Some(at),
             Observation::RequestStarted { request, is_last } => {
                 let progress = self.journal.edit_and_flush().progress_mut(&request.id);
                 (progress.hash, progress.is_backfill) = (request.hash, request.range.is_some());
@@ -183,7 +183,8 @@ impl RunLedger {
         if reason.is_concurrency() {
             self.reported_through = Minute::of(at);
         }
-        let earlier = self.journal.history().blocked.as_ref().filter(|blocked| blocked.cause.reason == reason);
+        let earlier =
+            self.journal.history().scheduling.blocked.as_ref().filter(|blocked| blocked.cause.reason == reason);
         let since = earlier.map_or(at, |blocked| blocked.since.min(at));
         self.journal.set_blocked(Some(Blocked { since, cause: cause.clone() }));
         let run = self.entry(at);
@@ -201,7 +202,7 @@ impl RunLedger {
         if running {
             run.state = RunState::Active;
         }
-        if self.journal.history().blocked.as_ref().is_some_and(|blocked| blocked.since <= at) {
+        if self.journal.history().scheduling.blocked.as_ref().is_some_and(|blocked| blocked.since <= at) {
             self.journal.set_blocked(None);
         }
     }

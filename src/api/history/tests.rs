@@ -78,14 +78,14 @@ fn distinct_long_causes_and_ten_unsent_notifications_fit_into_two_kibibytes() {
         let run =
             FinishedRun { at, cause: Some(cause.into()), delay_s: Some(1), duration_s: Some(9999), ..first.clone() };
         history.add_finished(run.clone());
-        history.unsent.extend(crate::model::Announcement::of(&RunRecord::Finished(run), 1, at));
+        history.reports.unsent.extend(crate::model::Announcement::of(&RunRecord::Finished(run), 1, at));
     }
-    let newest = history.last_failure.clone();
+    let newest = history.log.last_failure.clone();
     history.trim(History::KEPT);
     history.fit(|candidate| history_size(candidate, &uid));
-    history.days = crate::model::Days::NONE;
+    history.log.days = crate::model::Days::NONE;
     assert!(history_size(&history, &uid) <= 2048, "{}", encode_history(&history, &uid));
-    assert_eq!((history.finished().next_back(), history.unsent.len()), (newest.as_ref(), 10));
+    assert_eq!((history.finished().next_back(), history.reports.unsent.len()), (newest.as_ref(), 10));
     assert!(history.finished().all(|run| run.cause.is_some()));
 }
 
@@ -107,9 +107,9 @@ fn a_skip_for_a_pool_or_an_upstream_has_a_reason_that_older_releases_know() {
 fn the_last_miss_is_kept_after_its_entry_is_dropped() {
     let mut history = decode_history(VERSION_1, &"u".into()).get().clone();
     let missed = history.skipped().next().unwrap().clone();
-    history.add_skipped(SkippedRuns::one(history.next.unwrap(), Reason::Paused.into()), None);
+    history.add_skipped(SkippedRuns::one(history.scheduling.next.unwrap(), Reason::Paused.into()), None);
     history.trim(0);
-    assert_eq!(history.last_miss.as_deref(), Some(&missed));
+    assert_eq!(history.log.last_miss.as_deref(), Some(&missed));
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn copied_newer_and_corrupt_histories_are_distinguished() {
 #[test]
 fn dropped_entries_are_counted_in_days_which_are_read_and_written_without_loss() {
     let mut history = decode_history(VERSION_1, &"u".into()).get().clone();
-    let failed = history.last_failure.clone().unwrap();
+    let failed = history.log.last_failure.clone().unwrap();
     let later = FinishedRun { at: failed.at + chrono::TimeDelta::days(2), result: JobResult::Succeeded, ..failed };
     history.add_finished(later);
     history.trim(0);
@@ -151,7 +151,7 @@ fn the_output_of_the_last_failure_and_the_days_do_not_count_toward_the_size_limi
         let mut history = history.with_output_within(limits).unwrap();
         history.trim(History::KEPT);
         history.fit(|candidate| history_size(candidate, &uid));
-        assert_eq!((history.with_output_within(limits), history.days.iter().count()), (None, 30));
+        assert_eq!((history.with_output_within(limits), history.log.days.iter().count()), (None, 30));
         Vec::from_iter(history.finished().map(|run| run.cause.as_ref().unwrap().output_bytes()))
     };
     assert_eq!(stored(false, false), [0; 10]);
@@ -161,7 +161,7 @@ fn the_output_of_the_last_failure_and_the_days_do_not_count_toward_the_size_limi
 
 #[test]
 fn a_manual_run_that_an_unconfirmed_write_has_dropped_is_not_added_again() {
-    let failed = decode_history(VERSION_1, &"u".into()).get().last_failure.clone().unwrap();
+    let failed = decode_history(VERSION_1, &"u".into()).get().log.last_failure.clone().unwrap();
     let mut local = History::default();
     local.add_finished(FinishedRun { request: Some("manual".into()), job: Some("by-hand".into()), ..failed.clone() });
     for minutes in 1..=10 {
@@ -213,7 +213,7 @@ fn the_fields_of_0_6_are_read_and_written_without_loss() {
 
 #[test]
 fn a_manual_run_is_new_until_its_own_entry_is_dropped() {
-    let failed = decode_history(VERSION_1, &"u".into()).get().last_failure.clone().unwrap();
+    let failed = decode_history(VERSION_1, &"u".into()).get().log.last_failure.clone().unwrap();
     let manual = FinishedRun { request: Some("manual".into()), job: Some("by-hand".into()), ..failed.clone() };
     let mut history = History::default();
     for minutes in 1..=15 {

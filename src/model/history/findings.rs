@@ -35,7 +35,7 @@ impl History {
 
     /// The range of skips that covers `at`.
     pub(crate) fn skipped_at_mut(&mut self, at: WallTime) -> Option<&mut SkippedRuns> {
-        self.runs.iter_mut().find_map(|record| match record {
+        self.log.runs.iter_mut().find_map(|record| match record {
             RunRecord::Skipped(runs) if runs.covers(at) => Some(runs),
             _ => None,
         })
@@ -43,16 +43,16 @@ impl History {
 
     /// The finished runs, followed by `last_failure`.
     fn finished_mut(&mut self) -> impl Iterator<Item = &mut FinishedRun> {
-        let entries = self.runs.iter_mut().filter_map(|record| match record {
+        let entries = self.log.runs.iter_mut().filter_map(|record| match record {
             RunRecord::Finished(run) => Some(run),
             RunRecord::Skipped(_) => None,
         });
-        entries.chain(&mut self.last_failure)
+        entries.chain(&mut self.log.last_failure)
     }
 
     /// The last run that did not succeed and has a termination message.
     fn last_output(&self) -> Option<&FinishedRun> {
-        let mut newest_first = self.finished().rev().chain(&self.last_failure);
+        let mut newest_first = self.finished().rev().chain(&self.log.last_failure);
         newest_first.find(|run| run.result != JobResult::Succeeded && has_output(run))
     }
 
@@ -82,8 +82,8 @@ impl History {
         };
         let stuck_cause = self.incident().stuck.as_ref().and_then(|stuck| stuck.cause.as_deref());
         let new_stuck_cause = stuck_cause.and_then(|cause| replace(cause, true)).map(Arc::new);
-        let is_unchanged =
-            new_stuck_cause.is_none() && self.finished().chain(&self.last_failure).all(|run| new_cause(run).is_none());
+        let is_unchanged = new_stuck_cause.is_none()
+            && self.finished().chain(&self.log.last_failure).all(|run| new_cause(run).is_none());
         if is_unchanged {
             return None;
         }
@@ -95,7 +95,7 @@ impl History {
             }
         }
         if let Some(cause) = new_stuck_cause
-            && let Some(incident) = &mut copy.incident
+            && let Some(incident) = &mut copy.reports.incident
             && let Some(stuck) = &mut incident.stuck
         {
             stuck.cause = Some(cause);
@@ -104,7 +104,7 @@ impl History {
     }
 
     pub(crate) fn incident(&self) -> &Incident {
-        self.incident.as_deref().unwrap_or(const { &Incident::NONE })
+        self.reports.incident.as_deref().unwrap_or(const { &Incident::NONE })
     }
 
     /// What the incident stores about the Job named `job`, if that is the stuck one.
@@ -120,61 +120,62 @@ impl History {
                 self.amend(run);
             }
         }
-        for announcement in &local.unsent {
-            match self.unsent.iter_mut().find(|known| known.is_same(announcement)) {
+        for announcement in &local.reports.unsent {
+            match self.reports.unsent.iter_mut().find(|known| known.is_same(announcement)) {
                 Some(known) => known.add_settled(&announcement.settled),
-                None => self.unsent.push(announcement.clone()),
+                None => self.reports.unsent.push(announcement.clone()),
             }
         }
         if local.incident().changed() >= self.incident().changed() {
-            self.incident.clone_from(&local.incident);
+            self.reports.incident.clone_from(&local.reports.incident);
         }
         let last_change = |suspension: Suspension| suspension.until.unwrap_or(suspension.since);
-        if local.suspension.map(last_change) >= self.suspension.map(last_change) {
-            self.suspension = local.suspension;
+        if local.reports.suspension.map(last_change) >= self.reports.suspension.map(last_change) {
+            self.reports.suspension = local.reports.suspension;
         }
-        if local.success_clock.is_some() {
-            self.success_clock.clone_from(&local.success_clock);
+        if local.reports.success_clock.is_some() {
+            self.reports.success_clock.clone_from(&local.reports.success_clock);
         }
-        self.wrong_zone = local.wrong_zone.or(self.wrong_zone);
-        self.observed = self.observed.or(local.observed);
+        self.reports.wrong_zone = local.reports.wrong_zone.or(self.reports.wrong_zone);
+        self.scheduling.observed = self.scheduling.observed.or(local.scheduling.observed);
     }
 
     /// Whether [`Self::fit`] keeps every unsent notification.
     pub(crate) fn can_store_all_unsent(&self) -> bool {
-        self.unsent.len() <= MOST_UNSENT
+        self.reports.unsent.len() <= MOST_UNSENT
     }
 
     /// Whether the history has any of the parts whose size varies, so that it may need [`Self::fit`].
     pub(crate) fn may_need_fitting(&self) -> bool {
-        self.incident.is_some()
-            || !self.unsent.is_empty()
-            || self.finished().chain(&self.last_failure).any(|run| run.cause.is_some())
+        self.reports.incident.is_some()
+            || !self.reports.unsent.is_empty()
+            || self.finished().chain(&self.log.last_failure).any(|run| run.cause.is_some())
     }
 
     /// The part of the history that [`LONGEST_BYTES`] applies to.
     fn limited_part(&self) -> Self {
         let short = OutputLimits::new(KeepOutput::Unset, true);
-        let part = self.with_output_within(short).unwrap_or_else(|| self.clone());
-        Self { days: Days::NONE, ..part }
+        let mut part = self.with_output_within(short).unwrap_or_else(|| self.clone());
+        part.log.days = Days::NONE;
+        part
     }
 
     /// Drops detail until the serialized length, which `size` computes, is within the limit. The messages of older
     /// causes go first, then everything in those causes but their kind, and then the oldest entries.
     pub(crate) fn fit(&mut self, size: impl Fn(&Self) -> usize) {
         self.drop_excess_unsent();
-        let last_failure_cause = self.last_failure.as_ref().and_then(|run| run.cause.clone());
+        let last_failure_cause = self.log.last_failure.as_ref().and_then(|run| run.cause.clone());
         let last_output_cause = self.last_output().and_then(|run| run.cause.clone());
         let exempt_bytes = size(self).saturating_sub(size(&self.limited_part()));
         let longest_bytes = LONGEST_BYTES + exempt_bytes;
 
         let reductions: [fn(&Diagnosis) -> Diagnosis; 2] = [without_messages, only_kind];
         for reduce in reductions {
-            for index in 0..self.runs.len() {
+            for index in 0..self.log.runs.len() {
                 if size(self) <= longest_bytes {
                     return;
                 }
-                if let RunRecord::Finished(run) = &mut self.runs[index]
+                if let RunRecord::Finished(run) = &mut self.log.runs[index]
                     && run.cause != last_failure_cause
                     && run.cause != last_output_cause
                 {
@@ -182,16 +183,17 @@ impl History {
                 }
             }
         }
-        while size(self) > longest_bytes && self.runs.len() > FEWEST_RUNS {
-            self.trim(self.runs.len() - 1);
+        while size(self) > longest_bytes && self.log.runs.len() > FEWEST_RUNS {
+            self.trim(self.log.runs.len() - 1);
         }
     }
 
     /// Drops the least important notifications beyond [`MOST_UNSENT`], the oldest first.
     fn drop_excess_unsent(&mut self) {
-        while self.unsent.len() > MOST_UNSENT {
-            let least_important = (0..self.unsent.len()).min_by_key(|index| importance(&self.unsent[*index]));
-            self.unsent.remove(least_important.unwrap_or(0));
+        while self.reports.unsent.len() > MOST_UNSENT {
+            let least_important =
+                (0..self.reports.unsent.len()).min_by_key(|index| importance(&self.reports.unsent[*index]));
+            self.reports.unsent.remove(least_important.unwrap_or(0));
         }
     }
 }

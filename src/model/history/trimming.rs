@@ -38,23 +38,23 @@ impl History {
     /// Drops the oldest entries beyond `kept`.
     pub(crate) fn trim(&mut self, kept: usize) {
         let succeeded = self.succeeded_through();
-        self.trimmed_ends = self.known_trimmed_ends();
-        for record in self.runs.drain(..self.runs.len().saturating_sub(kept)) {
-            self.trimmed_through = self.trimmed_through.max(record.last());
-            self.trimmed_ends.add(&record);
-            self.days.count(&record);
+        self.log.trimmed_ends = self.known_trimmed_ends();
+        for record in self.log.runs.drain(..self.log.runs.len().saturating_sub(kept)) {
+            self.log.trimmed_through = self.log.trimmed_through.max(record.last());
+            self.log.trimmed_ends.add(&record);
+            self.log.days.count(&record);
             if let RunRecord::Skipped(runs) = record
                 && !runs.cause.reason.by_policy()
             {
-                self.last_miss = Some(Box::new(runs));
+                self.log.last_miss = Some(Box::new(runs));
             }
         }
         // `succeeded_through` includes `dropped_success`, so clear that to see what the remaining entries show.
-        self.dropped_success = None;
+        self.log.dropped_success = None;
         if self.succeeded_through() < succeeded {
-            self.dropped_success = succeeded;
+            self.log.dropped_success = succeeded;
         }
-        self.runs.shrink_to_fit();
+        self.log.runs.shrink_to_fit();
     }
 
     /// Returns false if `run` may have had an entry that was dropped.
@@ -62,22 +62,22 @@ impl History {
         let ends = self.known_trimmed_ends();
         match run.request {
             Some(_) => Some(end_of(run)) > ends.requested,
-            None => Some(run.at) > self.trimmed_through || Some(end_of(run)) > ends.scheduled,
+            None => Some(run.at) > self.log.trimmed_through || Some(end_of(run)) > ends.scheduled,
         }
     }
 
     /// Returns `trimmed_ends`, or an estimate for a history of release 0.4.0 or earlier, which lacks that field. The
     /// entries that such a release dropped had ended before the oldest remaining one.
     fn known_trimmed_ends(&self) -> TrimmedEnds {
-        let was_trimmed = self.trimmed_through.is_some() || self.days != Days::NONE;
-        if self.trimmed_ends != TrimmedEnds::NONE || !was_trimmed {
-            return self.trimmed_ends;
+        let was_trimmed = self.log.trimmed_through.is_some() || self.log.days != Days::NONE;
+        if self.log.trimmed_ends != TrimmedEnds::NONE || !was_trimmed {
+            return self.log.trimmed_ends;
         }
         // A skip can be recorded long after its time, as at the end of a suspension.
         let oldest = match self.finished().next() {
             Some(run) => Some(end_of(run)),
             None => self.skipped().map(|runs| runs.last).max(),
         };
-        TrimmedEnds { scheduled: oldest.max(self.trimmed_through), requested: oldest }
+        TrimmedEnds { scheduled: oldest.max(self.log.trimmed_through), requested: oldest }
     }
 }

@@ -102,7 +102,9 @@ fn a_skip_by_policy_skips_the_dependent_and_any_other_makes_it_wait() {
 #[test]
 fn an_edit_of_the_schedule_needs_no_run_that_can_never_start() {
     let cutoff = Some((Cutoff { at: at("05T10:00"), pending: None }, 0));
-    let plan = plan("0 3 * * *", None, Some("05T02:00"), History { cutoff, ..History::default() });
+    let mut history = History::default();
+    history.scheduling.cutoff = cutoff;
+    let plan = plan("0 3 * * *", None, Some("05T02:00"), history);
     assert_eq!(plan.needed_for(at("05T11:00")), Some(at("05T02:00")));
     assert_eq!(plan.needed_for(at("06T11:00")), Some(at("06T03:00")));
 }

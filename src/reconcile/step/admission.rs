@@ -156,7 +156,7 @@ impl ReconcileState<'_> {
     /// Clears the recorded reason why runs are blocked, because no run is waiting. A concurrency limit stays while it
     /// is still reached. A failed creation stays too, because only the next run can show that the problem is over.
     fn end_block(&mut self) {
-        let blocked = self.memory.runs.journal.history().blocked.as_ref();
+        let blocked = self.memory.runs.journal.history().scheduling.blocked.as_ref();
         let remains =
             |reason: Reason| reason == Reason::CreateFailed || reason.is_concurrency() && self.at_capacity().is_some();
         if blocked.is_some_and(|blocked| !remains(blocked.cause.reason)) {

@@ -98,7 +98,7 @@ impl ReconcileState<'_> {
         let Some(at) = pending_runs.next_scheduled() else { return false };
         let has_waited = self.time - pending_runs.start_time(at) > TOLERATED_DELAY;
         // A run that is held for another reason would not have started either.
-        if !has_waited || self.history().blocked.is_some() {
+        if !has_waited || self.history().scheduling.blocked.is_some() {
             return false;
         }
         self.observe(at, Observation::Blocked(Reason::Backlog.into()));

@@ -72,7 +72,7 @@ impl ReconcileState<'_> {
 
     /// The CronJob's position in the queue of its pool, which is ordered by when the wait began.
     fn place(&self) -> QueuePosition {
-        let queued = self.memory.runs.journal.history().queued;
+        let queued = self.memory.runs.journal.history().scheduling.queued;
         QueuePosition::Since(queued.filter(|since| *since <= self.now).unwrap_or(self.now.trunc_subsecs(0)))
     }
 
@@ -108,7 +108,12 @@ impl ReconcileState<'_> {
     pub(super) fn settle_queue(&mut self) {
         let journal = &mut self.memory.runs.journal;
         let is_waiting = self.coordinator.as_ref().is_some_and(|coordinator| coordinator.is_waiting())
-            || journal.history().blocked.as_ref().is_some_and(|blocked| blocked.cause.reason == Reason::Dependency);
+            || journal
+                .history()
+                .scheduling
+                .blocked
+                .as_ref()
+                .is_some_and(|blocked| blocked.cause.reason == Reason::Dependency);
         if !is_waiting && self.outcome.error.is_none() {
             journal.set_queued(None);
         }

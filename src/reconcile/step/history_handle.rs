@@ -1,12 +1,13 @@
 //! [`HistoryHandle`], the restricted view of a reconcile that the monitor (`crate::monitor`) gets. Through it the
-//! monitor reads the CronJob and edits the run history annotation. It cannot reach the phases, the status or the
-//! requests, so reporting cannot change a run.
+//! monitor reads the CronJob and its run history, edits the state of the reports, and adds to the log of runs. It
+//! cannot reach the phases, the status, the requests or the state that decides runs, so reporting cannot change a run.
 
 use std::sync::Arc;
 
 use super::ReconcileState;
 use crate::model::{
-    Blocked, CreateError, CronJob, FinishedRun, History, Job, Role, SkippedRuns, StoredHistory, WallTime,
+    Blocked, CreateError, CronJob, FinishedRun, History, Job, OutputLimits, ReportState, Role, SkippedRuns,
+    StoredHistory, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 use crate::reconcile::ledger::Observation;
@@ -61,7 +62,7 @@ impl<'r, 'a> HistoryHandle<'r, 'a> {
 
     /// When the next run is meant to start, unless the CronJob is suspended or paused.
     pub(crate) fn next_start(&mut self) -> Option<WallTime> {
-        if self.0.base.spec.suspend || self.history().paused.is_some() {
+        if self.0.base.spec.suspend || self.history().scheduling.paused.is_some() {
             return None;
         }
         let pending_runs = self.0.effective_pending_runs()?;
@@ -91,14 +92,45 @@ impl<'r, 'a> HistoryHandle<'r, 'a> {
         self.0.can_store_history()
     }
 
-    /// The run history, for changes that can wait for the next write.
-    pub(crate) fn edit_lazily(&mut self) -> &mut History {
-        self.0.memory.runs.journal.edit_lazily()
+    /// The state of the reports, for changes that can wait for the next write.
+    pub(crate) fn reports_lazily(&mut self) -> &mut ReportState {
+        &mut self.0.memory.runs.journal.edit_lazily().reports
     }
 
-    /// The run history, for changes that need a write of their own.
-    pub(crate) fn edit_and_flush(&mut self) -> &mut History {
-        self.0.memory.runs.journal.edit_and_flush()
+    /// The state of the reports, for changes that need a write of their own.
+    pub(crate) fn reports_and_flush(&mut self) -> &mut ReportState {
+        &mut self.0.memory.runs.journal.edit_and_flush().reports
+    }
+
+    /// Asks for a write of the run history, with the changes so far.
+    pub(crate) fn flush(&mut self) {
+        self.0.memory.runs.journal.edit_and_flush();
+    }
+
+    /// Copies the cause of `run` into its entry. That can wait for the next write.
+    pub(crate) fn amend(&mut self, run: &FinishedRun) {
+        self.0.memory.runs.journal.edit_lazily().amend(run);
+    }
+
+    /// Sets whether the skips that cover `at` fell into an outage of the API server.
+    pub(crate) fn mark_outage(&mut self, at: WallTime, is_within: impl FnOnce(&SkippedRuns) -> bool) {
+        if let Some(entry) = self.0.memory.runs.journal.edit_lazily().skipped_at_mut(at) {
+            entry.api_server_down = is_within(entry);
+        }
+    }
+
+    /// Replaces each stored output for which `mask` returns another, and asks for a write if there is one.
+    pub(crate) fn mask_output(&mut self, mask: impl Fn(&str) -> Option<String>) {
+        if let Some(masked) = self.history().with_output(mask) {
+            *self.0.memory.runs.journal.edit_and_flush() = masked;
+        }
+    }
+
+    /// Cuts the stored output to `limits`. That can wait for the next write.
+    pub(crate) fn limit_output(&mut self, limits: OutputLimits) {
+        if let Some(limited) = self.history().with_output_within(limits) {
+            *self.0.memory.runs.journal.edit_lazily() = limited;
+        }
     }
 
     /// Records the end of a run that a user or another controller has started. `is_reportable` is false for a Job that

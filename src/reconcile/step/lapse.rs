@@ -31,12 +31,12 @@ impl ReconcileState<'_> {
             self.memory.attendance = Attendance::Unknown;
             return;
         }
-        let is_answered = self.history().lapsed.is_some_and(|since| self.has_been_run_after(since));
+        let is_answered = self.history().scheduling.lapsed.is_some_and(|since| self.has_been_run_after(since));
         match self.memory.attendance {
             Attendance::Unknown => {
                 // The stored lapse is an earlier one, which a release has ended.
                 if is_answered {
-                    self.memory.runs.journal.edit_lazily().lapsed = None;
+                    self.memory.runs.journal.edit_lazily().scheduling.lapsed = None;
                 }
                 self.memory.attendance = Attendance::Questioned;
             }
@@ -47,7 +47,7 @@ impl ReconcileState<'_> {
 
     /// Releases up to 0.5.0 do not answer, so a run that has started counts too. A time in the future shows nothing.
     fn has_been_run_after(&self, since: WallTime) -> bool {
-        let mut signs = self.history().adopted.into_iter().chain(self.base.status.last_schedule_time);
+        let mut signs = self.history().scheduling.adopted.into_iter().chain(self.base.status.last_schedule_time);
         signs.any(|time| since + CLOCK_SKEW <= time && time <= self.now + CLOCK_SKEW * 2)
     }
 
@@ -68,11 +68,11 @@ impl ReconcileState<'_> {
 
     /// Returns when the lapse began, and stores that if it is new.
     fn note_lapse(&mut self) -> WallTime {
-        if let Some(since) = self.history().lapsed.filter(|since| *since <= self.now + CLOCK_SKEW) {
+        if let Some(since) = self.history().scheduling.lapsed.filter(|since| *since <= self.now + CLOCK_SKEW) {
             return since;
         }
         let since = self.now.trunc_subsecs(0);
-        self.memory.runs.journal.edit_and_flush().lapsed = Some(since);
+        self.memory.runs.journal.edit_and_flush().scheduling.lapsed = Some(since);
         since
     }
 
@@ -85,16 +85,16 @@ impl ReconcileState<'_> {
                 return;
             }
             // A CronJob that keeps the label may get policies later.
-            Role::Observes => self.history().adopted.filter(|_| self.base.adoption == Adoption::LabelOnly),
+            Role::Observes => self.history().scheduling.adopted.filter(|_| self.base.adoption == Adoption::LabelOnly),
             Role::Unattended | Role::Ignores => return,
         };
         let journal = &mut self.memory.runs.journal;
-        let has_ended = adopted.is_none() && journal.history().adopted.is_some();
-        if has_ended || journal.history().lapsed.is_some() {
-            journal.edit_and_flush().lapsed = None;
+        let has_ended = adopted.is_none() && journal.history().scheduling.adopted.is_some();
+        if has_ended || journal.history().scheduling.lapsed.is_some() {
+            journal.edit_and_flush().scheduling.lapsed = None;
         }
-        if journal.history().adopted != adopted {
-            journal.edit_lazily().adopted = adopted;
+        if journal.history().scheduling.adopted != adopted {
+            journal.edit_lazily().scheduling.adopted = adopted;
         }
     }
 
@@ -104,9 +104,9 @@ impl ReconcileState<'_> {
         if !self.is_beside_built_in() || self.base.spec.starting_deadline_s == Some(0) {
             return None;
         }
-        let answer = self.history().lapsed.map(|since| since + CLOCK_SKEW);
+        let answer = self.history().scheduling.lapsed.map(|since| since + CLOCK_SKEW);
         let unconfirmed_run = self.memory.runs.lookups().next();
         let newest_run = self.status.last_schedule_time().max(unconfirmed_run).or(self.base.creation_time);
-        self.history().adopted.max(newest_run).max(answer).map(|time| time.trunc_subsecs(0))
+        self.history().scheduling.adopted.max(newest_run).max(answer).map(|time| time.trunc_subsecs(0))
     }
 }

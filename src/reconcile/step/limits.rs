@@ -79,7 +79,7 @@ impl ReconcileState<'_> {
         let history = self.memory.runs.journal.history();
         let has_outcome = || match job.scheduled_time {
             Some(at) => {
-                Some(at) <= history.trimmed_through
+                Some(at) <= history.log.trimmed_through
                     || history.scheduled().any(|run| unix_minutes(run.at) == unix_minutes(at))
             }
             None => self.requested_run(&job.key.name).is_none(),
@@ -127,7 +127,7 @@ impl ReconcileState<'_> {
             return;
         }
         self.update_pause();
-        if self.memory.runs.journal.edit_and_flush().paused.is_none() {
+        if self.memory.runs.journal.edit_and_flush().scheduling.paused.is_none() {
             let message = format!(
                 "The run history is missing, copied or unreadable. If {PREFIX}pause-after-failures had paused this \
                  CronJob, that pause has ended. Set spec.suspend to stop its runs"
@@ -142,16 +142,20 @@ impl ReconcileState<'_> {
         if !policy.errors.is_empty() {
             return;
         }
-        if policy.resume.is_some() && policy.resume != journal.history().resume {
+        if policy.resume.is_some() && policy.resume != journal.history().scheduling.resume {
             let history = journal.edit_and_flush();
-            (history.resume, history.paused, history.consecutive_failures) = (policy.resume, None, 0);
+            (history.scheduling.resume, history.scheduling.paused, history.scheduling.consecutive_failures) =
+                (policy.resume, None, 0);
         }
         let history = journal.history();
         let paused = policy.pause_after_failures.and_then(|limit| {
-            history.paused.or((history.consecutive_failures >= limit).then(|| self.now.trunc_subsecs(0)))
+            history
+                .scheduling
+                .paused
+                .or((history.scheduling.consecutive_failures >= limit).then(|| self.now.trunc_subsecs(0)))
         });
-        if paused != history.paused {
-            journal.edit_and_flush().paused = paused;
+        if paused != history.scheduling.paused {
+            journal.edit_and_flush().scheduling.paused = paused;
         }
     }
 }

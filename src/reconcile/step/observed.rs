@@ -83,10 +83,10 @@ impl ReconcileState<'_> {
         self.memory.runs.forget_open();
         self.validity = CronJobValidity::Valid;
         self.status.load_active(self.base.status.active.clone(), false);
-        if self.memory.runs.journal.history().observed.is_none_or(|since| since > self.now) {
+        if self.memory.runs.journal.history().scheduling.observed.is_none_or(|since| since > self.now) {
             let since = self.observation_start();
             let history = self.memory.runs.journal.edit_and_flush();
-            (history.observed, history.paused) = (Some(since), None);
+            (history.scheduling.observed, history.scheduling.paused) = (Some(since), None);
         }
     }
 
@@ -94,7 +94,7 @@ impl ReconcileState<'_> {
     /// Job. That run has no outcome yet, so the record continues from the last run that started.
     fn observation_start(&self) -> WallTime {
         let now = self.now.trunc_subsecs(0);
-        let blocked = self.memory.runs.journal.history().blocked.as_ref();
+        let blocked = self.memory.runs.journal.history().scheduling.blocked.as_ref();
         let has_waiting_run = blocked.is_some_and(|blocked| blocked.cause.reason.is_concurrency());
         match self.base.status.last_schedule_time {
             Some(last_run) if has_waiting_run => last_run.min(now),

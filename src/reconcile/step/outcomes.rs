@@ -57,7 +57,7 @@ impl ReconcileState<'_> {
             Transition::Final(record) => {
                 let counted_before =
                     matches!(&record, RunRecord::Skipped(runs) if self.report_skipped(runs, previous_skip));
-                let failures_in_a_row = self.history().consecutive_failures;
+                let failures_in_a_row = self.history().scheduling.consecutive_failures;
                 self.notices.push(Notice::Final { record, counted_before, failures_in_a_row });
             }
         }
@@ -117,7 +117,7 @@ impl ReconcileState<'_> {
         let (at, runs) = (run.at, &self.memory.runs);
         let history = runs.journal.history();
         let is_listed = self.is_active(&job.uid) || runs.active().any(|active| active == at);
-        let is_known = || !history.lacks(&run) || Some(at) <= history.trimmed_through;
+        let is_known = || !history.lacks(&run) || Some(at) <= history.log.trimmed_through;
         if is_listed || !is_known() && self.own_run(job).is_some() {
             let is_reportable = is_listed || Some(at) > self.base.status.last_schedule_time || runs.journal.is_stored();
             self.record_end(run, Some(job), is_reportable);

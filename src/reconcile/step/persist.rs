@@ -65,7 +65,8 @@ impl ReconcileState<'_> {
         // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
         (self.children, self.live) = (Vec::new(), None);
         // The CLI knows of a pause only from the stored history.
-        let is_pause_stored = self.memory.runs.journal.history().paused == self.base.history.get().paused;
+        let is_pause_stored =
+            self.memory.runs.journal.history().scheduling.paused == self.base.history.get().scheduling.paused;
         if !self.requests_are_stored() || !is_pause_stored {
             self.memory.runs.journal.edit_and_flush();
         }
@@ -87,9 +88,9 @@ impl ReconcileState<'_> {
         }
         // This actor has seen every edit. An outdated fingerprint would make a reader of the history assume an edit
         // whose cutoff was not stored.
-        let schedule = self.history().observed_schedule.map(|_| fingerprint(&self.base));
-        if schedule != self.history().observed_schedule {
-            self.memory.runs.journal.edit_and_flush().observed_schedule = schedule;
+        let schedule = self.history().scheduling.observed_schedule.map(|_| fingerprint(&self.base));
+        if schedule != self.history().scheduling.observed_schedule {
+            self.memory.runs.journal.edit_and_flush().scheduling.observed_schedule = schedule;
         }
     }
 

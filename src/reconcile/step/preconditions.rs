@@ -127,7 +127,7 @@ impl ReconcileState<'_> {
     /// Ends the reconcile without starting a run, and records since when runs are held for `reason`. When the hold
     /// ends, the runs that it affected are recorded as one skipped range.
     fn hold(&mut self, reason: Reason) -> Stop {
-        let blocked = self.memory.runs.journal.history().blocked.as_ref();
+        let blocked = self.memory.runs.journal.history().scheduling.blocked.as_ref();
         if blocked.is_none_or(|blocked| blocked.cause.reason != reason)
             && let Some(at) = self.first_unsettled()
         {

@@ -66,7 +66,7 @@ impl ReconcileState<'_> {
             .map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")));
         let warnings = self.plan.warnings().take(MOST_WARNINGS).map(|problem| warning(&problem));
         let mut problems: Vec<_> = errors.chain(warnings).chain(self.limit_conflict()).collect();
-        if history.paused.is_some() {
+        if history.scheduling.paused.is_some() {
             let message = format!(
                 "Paused by {PREFIX}pause-after-failures. To resume, set the annotation {PREFIX}resume to a new value"
             );

@@ -84,7 +84,7 @@ impl ReconcileState<'_> {
         let deadline = self.base.spec.starting_deadline_s.and_then(TimeDelta::try_seconds);
         let expired = failover.previous_renewal.zip(deadline).and_then(|(until, back)| until.checked_sub_signed(back));
         // The previous leader reports no missed run of a CronJob that it last saw suspended.
-        let blocked = self.base.history.get().blocked.as_ref();
+        let blocked = self.base.history.get().scheduling.blocked.as_ref();
         let expired = expired.filter(|_| blocked.is_none_or(|blocked| blocked.cause.reason != Reason::Suspended));
         if let Some(at) = expired.filter(|_| self.now.signed_duration_since(failover.at) <= RECOVERED_WITHIN) {
             self.memory.runs.on_failover(at);
@@ -178,7 +178,7 @@ impl ReconcileState<'_> {
         }
         let (runs, schedule) = (&mut self.memory.runs, &mut self.memory.schedule);
         if self.reads_history && runs.journal.load(&base.history) {
-            schedule.restore(&base, runs.journal.history().cutoff, self.local);
+            schedule.restore(&base, runs.journal.history().scheduling.cutoff, self.local);
         }
         runs.forget_future(self.now, base.status.last_schedule_time);
         if schedule.is_new() && !Arc::ptr_eq(&self.cached, &base) {

@@ -178,7 +178,7 @@ impl ReconcileState<'_> {
         let stored = self.base.history.get();
         let is_stored =
             |own: &RunRequestProgress| stored.progress(&own.id).is_some_and(|stored| stored.through == own.through);
-        self.memory.runs.journal.history().requests.iter().all(is_stored)
+        self.memory.runs.journal.history().scheduling.requests.iter().all(is_stored)
     }
 
     pub(super) fn can_store_history(&self) -> bool {

@@ -123,7 +123,7 @@ impl ReconcileState<'_> {
     /// Why the CronJob's annotations skip the pending run at `at`, if they do.
     pub(super) fn policy_reason(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<Reason> {
         // Set by the annotation `pause-after-failures`.
-        let paused = self.memory.runs.journal.history().paused.map(|_| Reason::Failures);
+        let paused = self.memory.runs.journal.history().scheduling.paused.map(|_| Reason::Failures);
         // Under `missed-runs: skip`, only a run that fell into a suspension is skipped by policy. A run that is late
         // for another reason does not start either, but counts as missed.
         let was_suspended = || self.obstacle(at).is_some_and(|cause| cause.reason == Reason::Suspended);
@@ -135,7 +135,7 @@ impl ReconcileState<'_> {
     /// What kept the run at `at` from starting.
     fn obstacle(&self, at: WallTime) -> Option<SkipCause> {
         let runs = &self.memory.runs;
-        let blocked = runs.journal.history().blocked.as_ref();
+        let blocked = runs.journal.history().scheduling.blocked.as_ref();
         // A stored reason applies to all later runs. But a wait for another object does not explain a run that was due
         // while there was no leader.
         let lasts = |reason: Reason| reason.is_hold() || reason.is_wait() && self.no_leader_since(at).is_none();

@@ -57,7 +57,7 @@ async fn open(shared: &Shared) {
         .cronjobs
         .list()
         .iter()
-        .filter_map(|cronjob| Some((cronjob.history.get().queued?, cronjob.key.clone())))
+        .filter_map(|cronjob| Some((cronjob.history.get().scheduling.queued?, cronjob.key.clone())))
         .collect();
     queued.sort();
     table.change(|state| {

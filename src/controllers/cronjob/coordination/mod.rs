@@ -262,7 +262,7 @@ fn held_pool(state: &State, id: &Id, job: &JobObject) -> Option<ObjectKey> {
 fn affects_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject) -> bool {
     let [old_facts, new_facts] = [old, new].map(|cronjob| {
         let history = cronjob.history.get();
-        let outcomes = (history.succeeded_through(), history.closed_through, history.cutoff);
+        let outcomes = (history.succeeded_through(), history.scheduling.closed_through, history.scheduling.cutoff);
         (outcomes, history.skipped().next_back(), shared.role(cronjob), &cronjob.policy)
     });
     old_facts != new_facts || old.spec.schedule != new.spec.schedule || old.spec.time_zone != new.spec.time_zone
@@ -272,7 +272,7 @@ fn affects_dependents(shared: &Shared, old: &CronJobObject, new: &CronJobObject)
 fn changes_root_cause(old: &CronJobObject, new: &CronJobObject) -> bool {
     let [old, new] = [old, new].map(|cronjob| {
         let history = cronjob.history.get();
-        (cronjob.spec.suspend, history.last_failure.as_ref().map(|run| run.at), history.incident().stuck.is_some())
+        (cronjob.spec.suspend, history.log.last_failure.as_ref().map(|run| run.at), history.incident().stuck.is_some())
     });
     old != new
 }

@@ -23,7 +23,13 @@ struct CachedNeighbours {
 impl Shared {
     /// `None` for a CronJob that has no upstreams and waits for no slot.
     pub(in crate::controllers::cronjob) fn neighbours(&self, cronjob: &CronJobObject) -> Option<Arc<dyn Neighbours>> {
-        let waits = cronjob.history.get().blocked.as_ref().is_some_and(|blocked| blocked.cause.reason == Reason::Pool);
+        let waits = cronjob
+            .history
+            .get()
+            .scheduling
+            .blocked
+            .as_ref()
+            .is_some_and(|blocked| blocked.cause.reason == Reason::Pool);
         let key = cronjob
             .pool()
             .filter(|_| waits)

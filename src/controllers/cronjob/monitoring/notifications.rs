@@ -46,7 +46,12 @@ fn digest(
     let alerts = assessment
         .alerts(history, now)
         .map(|(condition, reason)| (condition.kinds, reason.health, &reason.run, &reason.cause, reason.output()));
-    let state = (Vec::from_iter(alerts), announcements(handle), assessment.suspended_run, history.consecutive_failures);
+    let state = (
+        Vec::from_iter(alerts),
+        announcements(handle),
+        assessment.suspended_run,
+        history.scheduling.consecutive_failures,
+    );
     let parts = (&cronjob.uid, cronjob.subscription(), &cronjob.alert_labels, state);
     NonZeroU32::new((FxBuildHasher.hash_one(parts) as u32).max(1))
 }
@@ -70,7 +75,7 @@ impl Shared {
         }
         let Some(assessment) = monitor.announceable() else { return };
         let stored = base.history.get().incident();
-        let is_quiet = history.unsent.is_empty()
+        let is_quiet = history.reports.unsent.is_empty()
             && assessment.suspended_run.is_none()
             && history.incident().conditions().chain(stored.conditions()).all(|condition| condition.ended.is_some());
         let route = if is_quiet && notified.digest.is_none() { return } else { self.route(base) };
@@ -106,7 +111,7 @@ impl Shared {
         // Alerts and check-ins describe the current state. They are not stored, and the notifier chooses their
         // receivers.
         let state = |kind, run, time| {
-            let event = Announcement::new(kind, run, history.consecutive_failures, time);
+            let event = Announcement::new(kind, run, history.scheduling.consecutive_failures, time);
             Arc::new(content(&Announcement { to: Some(Vec::new()), ..event }))
         };
         if let Some((at, start)) = assessment.suspended_run {
