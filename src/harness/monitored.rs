@@ -11,9 +11,9 @@ use crate::model::{
     CronJobSelector, Flavor, Job, JobObject, NotificationKind, NotificationRoute, ObjectKey, OutputLimits, Recipient,
     Uid, WallTime,
 };
-use crate::monitor::{Effect, LiveObjects, Monitor, Sources, announcements};
+use crate::monitor::{Effect, LiveObjects, Monitor, Sources, Watch, announcements};
 use crate::plan::{Calendar, CronJobObject};
-use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, Watch};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence};
 use crate::reconcile::{Reconcile, ReconcileProgress, ReconcileRequest, ReconcileResponse};
 use crate::schedule::Zone;
 

@@ -9,9 +9,9 @@ use std::sync::{Arc, OnceLock};
 
 use chrono::TimeDelta;
 
+use super::review::{Observed, Review};
 use super::{Effect, Monitor};
 use crate::model::{ApiFailure, Job, NotificationRoute, ObjectKey, WallTime, compare_versions, job_name};
-use crate::query::{Observed, Review};
 use crate::reconcile::HistoryHandle;
 
 /// How long to wait before reading again if the API server disagreed with the caches. The missing watch event usually

@@ -13,8 +13,10 @@ mod confirmation;
 mod gauges;
 mod incident;
 mod logs;
+mod notification;
 mod outcomes;
 mod removal;
+mod review;
 mod state;
 
 use std::ops::RangeInclusive;
@@ -27,6 +29,8 @@ pub(crate) use self::confirmation::{Confirmation, LiveObjects};
 pub(crate) use self::incident::announcements;
 pub(crate) use self::logs::LogRead;
 use self::logs::Logs;
+use self::review::Review;
+pub(crate) use self::review::Watch;
 pub(crate) use self::state::MonitorState;
 use crate::diagnosis::{FailedContainer, JobFindings};
 use crate::health::Assessment;
@@ -35,7 +39,7 @@ use crate::model::{
     WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
-use crate::query::{AsOf, CronJobSnapshot, Evidence, Review, Watch};
+use crate::query::{AsOf, CronJobSnapshot, Evidence};
 use crate::reconcile::HistoryHandle;
 
 /// How soon to reconcile again while Pods, events or logs are still being read.

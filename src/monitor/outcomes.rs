@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use chrono::SubsecRound;
 
+use super::review::{Observed, Review};
 use super::state::Unexplained;
 use super::{Effect, Monitor, removal};
 use crate::model::{
     Announcement, EventContent, EventType, FailureKind, FinishedRun, History, Job, JobObject, JobResult, Reason, Role,
     RunRecord, SkippedRuns, Uid, seconds_between,
 };
-use crate::query::{Observed, Review};
 use crate::reconcile::{HistoryHandle, Notice};
 
 impl Monitor<'_> {

@@ -420,7 +420,7 @@ impl Analysis<'_> {
     }
 
     /// The arguments of the `kubectl cron` command `verb` for this CronJob.
-    pub(super) fn command(&self, verb: &str) -> String {
+    pub(crate) fn command(&self, verb: &str) -> String {
         format!("{verb} {}", self.snapshot.cronjob.arguments())
     }
 

@@ -85,7 +85,7 @@ impl CronJobSnapshot {
     }
 
     /// Whether `spec.startingDeadlineSeconds: 0` keeps the built-in controller from starting any run.
-    pub(super) fn has_zero_deadline(&self) -> bool {
+    pub(crate) fn has_zero_deadline(&self) -> bool {
         self.cronjob.has_zero_deadline() && self.cronjob.controller != Controller::Ours
     }
 
@@ -115,29 +115,29 @@ impl CronJobSnapshot {
 }
 
 /// The values that all queries about one CronJob need. The other files of this module add their methods to it.
-pub(super) struct Analysis<'a> {
-    pub(super) snapshot: &'a CronJobSnapshot,
-    pub(super) evidence: &'a Evidence,
+pub(crate) struct Analysis<'a> {
+    pub(crate) snapshot: &'a CronJobSnapshot,
+    pub(crate) evidence: &'a Evidence,
     pub(super) plan: Plan,
     /// The CronJob as `plan` has it, which may be without its policy annotations.
-    pub(super) cronjob: CronJobObject,
+    pub(crate) cronjob: CronJobObject,
     /// The same CronJob with all its annotations.
     pub(super) annotated: Cow<'a, CronJobObject>,
     /// The time zone for CronJobs that name none.
     pub(super) local: Zone,
-    pub(super) now: WallTime,
+    pub(crate) now: WallTime,
     /// The time zone of this CronJob.
     pub(super) zone: Zone,
     /// The scheduled times. Only those after the newest of the `recorded` runs count as pending.
-    pub(super) pending_runs: Result<PendingRuns, InvalidSchedule>,
+    pub(crate) pending_runs: Result<PendingRuns, InvalidSchedule>,
     /// The scheduled time of the run that would start now.
     pub(super) candidate: Option<WallTime>,
     /// The runs that the history, a Job, an event or the status shows, newest first.
-    pub(super) recorded: Vec<Run>,
+    pub(crate) recorded: Vec<Run>,
 }
 
 impl<'a> Analysis<'a> {
-    pub(super) fn new(snapshot: &'a CronJobSnapshot, as_of: AsOf, evidence: &'a Evidence) -> Self {
+    pub(crate) fn new(snapshot: &'a CronJobSnapshot, as_of: AsOf, evidence: &'a Evidence) -> Self {
         let recorded = recorded::runs(snapshot, as_of.now, evidence);
         let newest = recorded.iter().filter(|run| run.request.is_none()).map(Run::last_time).max();
         let plan = snapshot.plan(as_of);
@@ -172,12 +172,12 @@ impl<'a> Analysis<'a> {
         AsOf { now: self.now, local: self.local }
     }
 
-    pub(super) fn history(&self) -> &History {
+    pub(crate) fn history(&self) -> &History {
         self.cronjob.history.get()
     }
 
     /// The recorded runs without manual runs and backfills, newest first.
-    pub(super) fn scheduled(&self) -> impl DoubleEndedIterator<Item = &Run> {
+    pub(crate) fn scheduled(&self) -> impl DoubleEndedIterator<Item = &Run> {
         self.recorded.iter().filter(|run| run.request.is_none())
     }
 

@@ -185,7 +185,7 @@ impl Analysis<'_> {
     }
 
     /// The active run that keeps `run` from starting.
-    pub(super) fn blocker_of(&self, run: &Run) -> Option<&Run> {
+    pub(crate) fn blocker_of(&self, run: &Run) -> Option<&Run> {
         let name = run.blocked_by.as_ref()?;
         self.recorded.iter().find(|other| other.outcome == RunOutcome::Running && other.job.as_ref() == Some(name))
     }

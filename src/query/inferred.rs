@@ -12,7 +12,7 @@ use crate::model::{LONGEST_ADMISSION, Reason, SkipCause, WallTime, earlier_of, l
 use crate::plan::{PendingRuns, RunHold};
 
 /// How many scheduled times are examined between two recorded runs.
-pub(super) const LONGEST_GAP: usize = 1500;
+pub(crate) const LONGEST_GAP: usize = 1500;
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 
 /// Why a run has not started, and how that is known.
@@ -74,7 +74,7 @@ impl Analysis<'_> {
     }
 
     /// The run of the newest scheduled time that has passed, if there is no record of it.
-    pub(super) fn newest_unrecorded(&self) -> Option<Run> {
+    pub(crate) fn newest_unrecorded(&self) -> Option<Run> {
         let pending_runs = self.pending_runs.as_ref().ok()?;
         let at = pending_runs.newest()?;
         if self.is_recorded(at) {
@@ -86,7 +86,7 @@ impl Analysis<'_> {
         (is_certain || !self.has_other_times()).then_some(run)
     }
 
-    pub(super) fn is_recorded(&self, at: WallTime) -> bool {
+    pub(crate) fn is_recorded(&self, at: WallTime) -> bool {
         self.scheduled().any(|run| run.covers(at))
     }
 
@@ -120,7 +120,7 @@ impl Analysis<'_> {
     }
 
     /// Infers the run of the scheduled time `at`, of which there is no record.
-    pub(super) fn infer(&self, pending_runs: &PendingRuns, at: WallTime) -> Run {
+    pub(crate) fn infer(&self, pending_runs: &PendingRuns, at: WallTime) -> Run {
         let has_later_job = self.scheduled().any(|run| run.job.is_some() && run.scheduled_time > at);
         let (outcome, no_start) = if pending_runs.start_time(at) > self.now {
             (RunOutcome::Upcoming, self.configured(pending_runs, at))
@@ -262,7 +262,7 @@ impl Analysis<'_> {
 
     /// When it is too late to start the run: at the start of the next run or at the starting deadline, whichever is
     /// first.
-    pub(super) fn closes_at(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<WallTime> {
+    pub(crate) fn closes_at(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<WallTime> {
         let deadline = pending_runs.deadline_of(at);
         match pending_runs.times_after(at).next() {
             Some(next) => Some(earlier_of(pending_runs.start_time(next), deadline)),

@@ -9,7 +9,7 @@ impl CronJobSnapshot {
         links.of(&self.cronjob.key, run.and_then(|run| self.job_span(run)).as_ref(), now)
     }
 
-    pub(super) fn job_span(&self, run: &Run) -> Option<JobSpan> {
+    pub(crate) fn job_span(&self, run: &Run) -> Option<JobSpan> {
         let name = run.job.clone()?;
         let pod_prefix_len = pod_prefix(&self.cronjob.spec.template, &name).len();
         Some(JobSpan { name, pod_prefix_len, created: run.created(), ended: run.ended() })

@@ -2,9 +2,10 @@
 //! controller use it.
 //!
 //! Begin with [`CronJobSnapshot`] in `analysis`: a CronJob with its Jobs. Its methods, given a time and the optional
-//! [`Evidence`] of Pods and events, return a list of [`Run`]s, a [`CronJobSummary`], an [`Explanation`] or a
-//! [`Review`]. `recorded` finds the runs of which there is a record, and `inferred` fills the gaps between them with
-//! the controller's own `Plan`. Most of this works without a run history too, so every run names its [`RunSource`].
+//! [`Evidence`] of Pods and events, return a list of [`Run`]s, a [`CronJobSummary`] or an [`Explanation`]. The monitor
+//! builds on the same [`Analysis`]. `recorded` finds the runs of which there is a record, and `inferred` fills the gaps
+//! between them with the controller's own `Plan`. Most of this works without a run history too, so every run names its
+//! [`RunSource`].
 //!
 //! Only `read`, `evidence`, `details`, `pods`, `links`, `logs`, `log_end` and `follow` send requests.
 
@@ -22,15 +23,13 @@ mod links;
 mod log_end;
 pub(crate) mod logs;
 mod neighbours;
-mod notification;
 mod past;
 mod pods;
 mod read;
 mod record;
-mod recorded;
+pub(crate) mod recorded;
 mod remedy;
 mod rerun;
-mod review;
 mod settings;
 mod stuck;
 mod summary;
@@ -38,14 +37,14 @@ mod view;
 mod waiting;
 mod zone;
 
-pub(crate) use analysis::{AsOf, CronJobSnapshot};
+pub(crate) use analysis::{Analysis, AsOf, CronJobSnapshot};
 pub(crate) use evidence::Evidence;
 pub(crate) use forecast::starts_per_minute;
+pub(crate) use inferred::LONGEST_GAP;
 pub(crate) use log_end::read_log_end;
 pub(crate) use neighbours::{Holder, NamespaceSnapshot, Neighbours, PoolState};
 pub(crate) use past::{DayResults, PastDays, Results};
 pub(crate) use read::{add_leader, read_snapshots};
-pub(crate) use review::{Observed, Review, Watch};
 pub(crate) use settings::{SharedSettings, read_settings};
 pub(crate) use view::{Advice, CronJobSummary, Explanation};
 

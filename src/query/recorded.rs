@@ -87,13 +87,13 @@ fn time_in_name(cronjob: &CronJobRecord, job: &str) -> Option<WallTime> {
 }
 
 /// The scheduled time of `job`, or `None` if it does not belong to a scheduled run.
-pub(super) fn scheduled_time(cronjob: &CronJobRecord, job: &JobObject) -> Option<WallTime> {
+pub(crate) fn scheduled_time(cronjob: &CronJobRecord, job: &JobObject) -> Option<WallTime> {
     let at = job.run_of(&cronjob.key.name).or_else(|| time_in_name(cronjob, &job.key.name))?;
     (!is_created_again(cronjob.history.get(), at, job)).then_some(at)
 }
 
 /// Whether the run that was scheduled `at` had ended before `job` was created under the name of its Job.
-pub(super) fn is_created_again(history: &History, at: WallTime, job: &JobObject) -> bool {
+pub(crate) fn is_created_again(history: &History, at: WallTime, job: &JobObject) -> bool {
     let mut entries =
         history.finished().chain(&history.log.last_failure).filter(|run| run.request.is_none() && run.at == at);
     let is_recorded_as_manual =
@@ -102,7 +102,7 @@ pub(super) fn is_created_again(history: &History, at: WallTime, job: &JobObject)
 }
 
 /// The request id of the run of `job`, which a scheduled run does not have, and the time of that run.
-pub(super) fn identity(cronjob: &CronJobRecord, job: &JobObject, now: WallTime) -> (Option<Arc<str>>, WallTime) {
+pub(crate) fn identity(cronjob: &CronJobRecord, job: &JobObject, now: WallTime) -> (Option<Arc<str>>, WallTime) {
     if let Some(at) = scheduled_time(cronjob, job) {
         return (None, at);
     }

@@ -66,7 +66,7 @@ impl Analysis<'_> {
     }
 
     /// The input of the health assessment. `unrecorded` is the [newest unrecorded](Self::newest_unrecorded) run.
-    pub(super) fn facts<'a>(&'a self, unrecorded: Option<&'a Run>) -> Facts<'a> {
+    pub(crate) fn facts<'a>(&'a self, unrecorded: Option<&'a Run>) -> Facts<'a> {
         let snapshot = self.snapshot;
         let jobs = || snapshot.jobs.iter().flatten().map(|job| &**job);
         let unfinished: FxHashMap<_, _> =

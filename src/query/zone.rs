@@ -30,13 +30,13 @@ impl CronJobSnapshot {
 
 impl Analysis<'_> {
     /// The value of [`History::wrong_zone`](crate::model::History::wrong_zone) for the current schedule and zone.
-    pub(super) fn zone_hash(&self) -> u32 {
+    pub(crate) fn zone_hash(&self) -> u32 {
         stable_hash(source(&self.cronjob).into_iter().chain([self.zone.name()]))
     }
 
     /// The newest scheduled run with a Job, if the schedule does not include its time. An unnoticed edit of the
     /// schedule has the same effect as a wrong zone.
-    pub(super) fn unexpected_run(&self) -> Option<&Run> {
+    pub(crate) fn unexpected_run(&self) -> Option<&Run> {
         if self.snapshot.cronjob.controller != Controller::Other || self.snapshot.names_time_zone() {
             return None;
         }
@@ -55,7 +55,7 @@ impl Analysis<'_> {
 
     /// Whether the controller in charge seems to use other scheduled times, so that a time without a Job may never have
     /// been due. This ends once a run is overdue in every time zone.
-    pub(super) fn has_other_times(&self) -> bool {
+    pub(crate) fn has_other_times(&self) -> bool {
         let is_stored = self.snapshot.is_observed() && self.history().reports.wrong_zone == Some(self.zone_hash());
         if !is_stored && self.unexpected_run().is_none() {
             return false;
@@ -70,7 +70,7 @@ impl Analysis<'_> {
         Some(next + LARGEST_DIFFERENCE)
     }
 
-    pub(super) fn zone_warning(&self) -> String {
+    pub(crate) fn zone_warning(&self) -> String {
         format!(
             "Its Jobs are not created at the times that the schedule has in {}, so missed runs are not reported. If \
              the cluster's CronJob controller uses another time zone, pass that zone as --default-time-zone, or set \

@@ -9,7 +9,7 @@ use chrono::TimeDelta;
 use super::checks::breach_of;
 use super::coordination::TableCoordinator;
 use super::failover::FailoverState;
-use super::monitoring::{Notified, Reported};
+use super::monitor_io::{Notified, Reported};
 use super::permissions::Patch;
 use super::shared::Shared;
 use crate::api::history_size;

@@ -41,10 +41,10 @@ impl WatchHandler {
                 self.shared.calendars.prepare(&new);
                 jobs.forget_recorded(&new);
                 if self.shared.options.diagnose && self.shared.role(&new) != Role::Ignores {
-                    self.shared.monitoring.pods.prepare();
+                    self.shared.monitor_io.pods.prepare();
                 }
                 if self.shared.role(&new) != Role::Runs && old.as_ref().is_some_and(|old| old.status != new.status) {
-                    self.shared.monitoring.pods.queues.add_upkeep(settings.flavor, clock.wall());
+                    self.shared.monitor_io.pods.queues.add_upkeep(settings.flavor, clock.wall());
                 }
                 let edit = old.and_then(|old| {
                     if is_leader() {
@@ -84,7 +84,7 @@ impl WatchHandler {
             Change::Synced | Change::Unreadable { .. } => {}
             Change::Applied { old, new, initial } => {
                 if old.as_ref().is_none_or(|old| old.start_time != new.start_time) {
-                    self.shared.monitoring.pods.queues.add_job(settings.flavor, &new);
+                    self.shared.monitor_io.pods.queues.add_job(settings.flavor, &new);
                 }
                 let reaction = match old {
                     None => {
@@ -162,7 +162,7 @@ impl WatchHandler {
         if is_listed || unrecorded.is_some() || (job.is_ours && !is_recorded) {
             jobs.on_deleted(job, unrecorded);
         } else if is_recorded {
-            self.shared.monitoring.pods.forget(&job.uid);
+            self.shared.monitor_io.pods.forget(&job.uid);
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! [`CronJobController`] wires the parts together. Watch events arrive in `handlers`, which enqueues CronJobs. Start
 //! reading in `actor`, which runs one reconcile with the process-wide state in [`Shared`]. Two further queues remove
-//! Job finalizers (`finalizers`) and read what only reports need (`monitoring`).
+//! Job finalizers (`finalizers`) and read what only reports need (`monitor_io`).
 //!
 //! Invariants
 //! - No reconcile runs before the CronJob and Job caches have synced. If the API server does not serve a kind, the
@@ -20,7 +20,7 @@ mod finalizers;
 mod handlers;
 mod jobs;
 mod managed_by;
-mod monitoring;
+mod monitor_io;
 mod permissions;
 mod reporter;
 mod scheduler;
@@ -42,8 +42,8 @@ use self::finalizers::Finalizers;
 use self::handlers::WatchHandler;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
-pub(super) use self::monitoring::LogRate;
-use self::monitoring::{Monitoring, Reads};
+pub(super) use self::monitor_io::LogRate;
+use self::monitor_io::{MonitorIo, Reads};
 use self::permissions::Permissions;
 use self::reporter::Reporter;
 use self::scheduler::CronJobScheduler;
@@ -73,7 +73,7 @@ impl CronJobController {
             namespace: deps.namespace.clone(),
             cronjobs: deps.caches.cronjobs[flavor as usize].clone(),
             jobs: Jobs::new(deps.caches.jobs[flavor as usize].clone()),
-            monitoring: Monitoring::new(deps, flavor),
+            monitor_io: MonitorIo::new(deps, flavor),
             created_jobs: deps.created_jobs.clone(),
             backlogs: (flavor == Flavor::Kubernetes).then(|| deps.backlogs.clone()),
             probed: AtomicBool::new(false),
@@ -116,14 +116,14 @@ impl CronJobController {
             });
         }
         let weak = queue.downgrade();
-        shared.monitoring.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)), reads.downgrade());
+        shared.monitor_io.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)), reads.downgrade());
         Self { name: registration.name, handler: WatchHandler { shared, queue, finalizers }, reads }
     }
 }
 
 impl Controller for CronJobController {
     fn subscribe(&self) {
-        let Shared { settings, options, cronjobs, jobs, monitoring, calendars, clock, .. } = &*self.handler.shared;
+        let Shared { settings, options, cronjobs, jobs, monitor_io, calendars, clock, .. } = &*self.handler.shared;
         let handler = self.handler.clone();
         cronjobs.subscribe(cronjobs.demand().resource.to_string(), move |change| handler.on_cronjob(change));
         let handler = self.handler.clone();
@@ -132,7 +132,7 @@ impl Controller for CronJobController {
         let enqueue = move |key: &ObjectKey| queue.send(key.clone(), Message::Changed(Wake::Now));
         calendars.subscribe(self.name, (**cronjobs).clone(), enqueue);
         if options.diagnose {
-            monitoring.pods.subscribe(settings.flavor, clock.clone(), move |job| handler.on_findings(job));
+            monitor_io.pods.subscribe(settings.flavor, clock.clone(), move |job| handler.on_findings(job));
         }
     }
 
@@ -157,7 +157,7 @@ impl Controller for CronJobController {
 
     fn end_term(&self) {
         self.handler.shared.table.end_term();
-        self.handler.shared.monitoring.end_term();
+        self.handler.shared.monitor_io.end_term();
         self.handler.shared.options.notifier.end_term();
         self.handler.shared.created_jobs.end_term();
     }

@@ -8,7 +8,7 @@ use dashmap::DashSet;
 use super::calls::Calls;
 use super::coordination::Table;
 use super::jobs::Jobs;
-use super::monitoring::Monitoring;
+use super::monitor_io::MonitorIo;
 use super::permissions::Permissions;
 use super::reporter::Reporter;
 use crate::cache::Cache;
@@ -32,7 +32,7 @@ pub(super) struct Shared {
     pub(super) namespace: Option<Arc<str>>,
     pub(super) cronjobs: Cache<CronJobObject>,
     pub(super) jobs: Jobs,
-    pub(super) monitoring: Monitoring,
+    pub(super) monitor_io: MonitorIo,
     pub(super) created_jobs: CreatedJobs,
     /// `None` for Volcano, whose Jobs another process runs.
     pub(super) backlogs: Option<Arc<Backlogs>>,

@@ -44,13 +44,7 @@ fn first_of(cases: &[Case]) -> CronJobSnapshot {
 }
 
 fn assessed(snapshot: &CronJobSnapshot) -> crate::health::Assessment {
-    snapshot
-        .review(
-            as_of("09:30"),
-            &Evidence::default(),
-            &Watch { since: at("08:00"), unfinished: Vec::new(), outage_end: None },
-        )
-        .assessment
+    Analysis::new(snapshot, as_of("09:30"), &Evidence::default()).assess()
 }
 
 fn summary(cases: &[Case]) -> (Health, String) {

@@ -33,7 +33,7 @@ struct Midnight {
 impl Midnight {
     async fn start(test: &str) -> Option<Self> {
         seed(test)?;
-        let cronjobs = std::env::var("CRONJOB_TWINS_MIDNIGHT").map_or(100, |count| count.parse().unwrap());
+        let cronjobs: usize = std::env::var("CRONJOB_TWINS_MIDNIGHT").map_or(100, |count| count.parse().unwrap());
         let mut plane = ControlPlane::start(test, Options::without_accounts()).await?;
         let limits = [format!("--kube-api-qps={}", cronjobs / 50), format!("--kube-api-burst={}", cronjobs * 3 / 100)];
         plane.start_controller_manager(test, "cronjob,job", &limits.each_ref().map(String::as_str))?;
@@ -45,7 +45,7 @@ impl Midnight {
         let flags = ["--cronjob-controller=none", "--observe=all", &configuration];
         plane.spawn("ours", &mut controller(&plane.admin_kubeconfig(), &flags));
 
-        let soon = Clock::system().wall() + TimeDelta::seconds(25);
+        let soon = Clock::system().wall() + TimeDelta::seconds(15 + cronjobs as i64 / 10);
         let due = soon.duration_round_up(TimeDelta::minutes(1)).unwrap();
         Some(Self { plane, cronjobs, due, controller_manager, bodies, _receiver: receiver, _kubelet: kubelet })
     }

@@ -28,7 +28,7 @@ impl Shared {
         is_due: impl Fn() -> bool,
         now: WallTime,
     ) {
-        let pods = &self.monitoring.pods;
+        let pods = &self.monitor_io.pods;
         if self.awaits_admissions(&cronjob.key) {
             return;
         }
@@ -50,30 +50,30 @@ impl Shared {
         for job in &jobs {
             pods.set_admission(&job.uid, now, None);
         }
-        self.monitoring.awaited_admissions.insert(cronjob.key.clone(), self.clock.mono() + READ_TIMEOUT);
-        self.monitoring.read(&cronjob.key, Read::Admissions(jobs));
+        self.monitor_io.awaited_admissions.insert(cronjob.key.clone(), self.clock.mono() + READ_TIMEOUT);
+        self.monitor_io.read(&cronjob.key, Read::Admissions(jobs));
     }
 
     /// Whether the notifications of `cronjob` are waiting for such a read.
     pub(super) fn awaits_admissions(&self, cronjob: &ObjectKey) -> bool {
-        self.monitoring.awaited_admissions.get(cronjob).is_some_and(|until| self.clock.mono() < *until)
+        self.monitor_io.awaited_admissions.get(cronjob).is_some_and(|until| self.clock.mono() < *until)
     }
 
     /// Reads the PodGroup events of `jobs` and enqueues the CronJob. Does nothing if the request was already served.
     pub(super) async fn read_admissions(&self, cronjob: &ObjectKey, jobs: &[Arc<JobObject>]) {
-        let monitoring = &self.monitoring;
-        if jobs.is_empty() || !monitoring.awaited_admissions.contains_key(cronjob) {
+        let monitor_io = &self.monitor_io;
+        if jobs.is_empty() || !monitor_io.awaited_admissions.contains_key(cronjob) {
             return;
         }
         let read = async |job: &Arc<JobObject>| {
-            let listed = timeout(READ_TIMEOUT, self.calls.list_pod_group_events(job, &monitoring.read_limit)).await;
+            let listed = timeout(READ_TIMEOUT, self.calls.list_pod_group_events(job, &monitor_io.read_limit)).await;
             let Ok(Ok(events)) = listed else { return };
             let rejection =
                 events.into_iter().filter(|event| event.admission_failure().is_some()).max_by_key(|event| event.last);
-            monitoring.pods.set_admission(&job.uid, self.clock.wall(), rejection);
+            monitor_io.pods.set_admission(&job.uid, self.clock.wall(), rejection);
         };
         join_all(jobs.iter().map(read).collect::<Vec<_>>()).await;
-        monitoring.awaited_admissions.remove(cronjob);
-        monitoring.enqueue(cronjob);
+        monitor_io.awaited_admissions.remove(cronjob);
+        monitor_io.enqueue(cronjob);
     }
 }

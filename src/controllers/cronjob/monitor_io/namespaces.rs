@@ -60,7 +60,7 @@ impl Namespaces {
 impl Shared {
     /// Queues a request about the namespace of `cronjob`, if a Pod of its unfinished `job` is being deleted.
     pub(in crate::controllers::cronjob) fn request_namespace(&self, cronjob: &CronJobObject, job: &JobObject) {
-        let is_losing_pod = job.finish.is_none() && !job.deleting && self.monitoring.pods.has_deleted_pod(&job.uid);
+        let is_losing_pod = job.finish.is_none() && !job.deleting && self.monitor_io.pods.has_deleted_pod(&job.uid);
         if !is_losing_pod || self.route(cronjob).0.is_empty() {
             return;
         }
@@ -72,8 +72,8 @@ impl Shared {
             }
             is_due
         };
-        if self.monitoring.namespaces.edit(&cronjob.key.namespace, take_turn) {
-            self.monitoring.read(&cronjob.key, Read::Namespace);
+        if self.monitor_io.namespaces.edit(&cronjob.key.namespace, take_turn) {
+            self.monitor_io.read(&cronjob.key, Read::Namespace);
         }
     }
 
@@ -86,7 +86,7 @@ impl Shared {
         let response = timeout(REQUEST_TIMEOUT, exchange(self.calls.unqueued(), request)).await;
         if matches!(response, Ok(Err(failure)) if failure.namespace_terminating) {
             let now = self.clock.wall();
-            self.monitoring.namespaces.edit(namespace, |known| known.terminating = Some(now));
+            self.monitor_io.namespaces.edit(namespace, |known| known.terminating = Some(now));
         }
     }
 }

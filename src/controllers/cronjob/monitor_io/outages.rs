@@ -30,13 +30,13 @@ impl Shared {
     pub(in crate::controllers::cronjob) fn note_failover(&self) {
         let previous_renewal = self.leadership.as_ref().and_then(Leadership::previous_renewal);
         if previous_renewal.is_some_and(|renewal| self.clock.wall() - renewal > ROUTINE_FAILOVER) {
-            *self.monitoring.slow_failover.lock() = Some(self.clock.mono());
+            *self.monitor_io.slow_failover.lock() = Some(self.clock.mono());
         }
     }
 
     /// When the last outage ended: either one of the API server, or a long time without a leader.
     pub(super) fn outage_end(&self) -> Option<WallTime> {
-        let failover = *self.monitoring.slow_failover.lock();
+        let failover = *self.monitor_io.slow_failover.lock();
         let api_restored = self.last_api_outage().map(|outage| *outage.end());
         failover.and_then(|at| self.wall_time(at)).max(api_restored)
     }

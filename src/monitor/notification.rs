@@ -3,10 +3,9 @@
 
 use chrono::SecondsFormat;
 
-use super::analysis::Analysis;
-use super::{AsOf, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource};
 use crate::health::{Assessment, HealthReason};
 use crate::model::{Announcement, Health, KeepOutput, Notification, NotificationKind, Reason, RunKey, WallTime};
+use crate::query::{Analysis, AsOf, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource};
 
 impl CronJobSnapshot {
     /// Returns a function that builds the notification of an announcement. If the run has been dropped from the

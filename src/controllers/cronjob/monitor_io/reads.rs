@@ -43,19 +43,19 @@ pub(in crate::controllers::cronjob) struct RequestedReads {
 
 impl Reads {
     async fn confirm(&self, key: &ObjectKey, confirmation: &Weak<Confirmation>) {
-        let Shared { calls, monitoring, .. } = &*self.0;
+        let Shared { calls, monitor_io, .. } = &*self.0;
         let Some(confirmation) = confirmation.upgrade().filter(|confirmation| !confirmation.is_read()) else { return };
         let needed_at = confirmation.needed_at();
-        let cronjob = calls.confirm_cronjob(key, &monitoring.read_limit, needed_at).await;
+        let cronjob = calls.confirm_cronjob(key, &monitor_io.read_limit, needed_at).await;
         let mut live_objects =
             LiveObjects { version: cronjob.map(|live| live.resource_version.clone()), jobs: Vec::new() };
         if live_objects.version.is_ok() {
             for key in &confirmation.jobs {
-                live_objects.jobs.push(calls.confirm_job(key, &monitoring.read_limit, needed_at).await);
+                live_objects.jobs.push(calls.confirm_job(key, &monitor_io.read_limit, needed_at).await);
             }
         }
         confirmation.store(live_objects);
-        monitoring.enqueue(key);
+        monitor_io.enqueue(key);
     }
 }
 

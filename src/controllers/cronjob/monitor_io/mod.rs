@@ -1,6 +1,6 @@
 //! Connects the [`Monitor`] of each CronJob, which does no I/O, to the caches, the notifier, the log and the metrics.
 //!
-//! [`Monitoring`] holds the shared state. `sources` supplies the monitor's inputs, [`Shared::apply`] carries out its
+//! [`MonitorIo`] holds the shared state. `sources` supplies the monitor's inputs, [`Shared::apply`] carries out its
 //! effects, and `notifications` passes its results to the notifier. API requests that only reports need run on the
 //! separate queue in `reads`.
 
@@ -35,7 +35,7 @@ use crate::reconcile::HistoryHandle;
 use crate::util::lock::Mutex;
 
 /// The state that only reporting needs. No scheduling decision reads it.
-pub(super) struct Monitoring {
+pub(super) struct MonitorIo {
     pub(super) pods: Pods,
     read_limit: Arc<ReadLimit>,
     log_rate: LogRate,
@@ -53,7 +53,7 @@ struct Queues {
     reads: WeakTermQueue<Reads>,
 }
 
-impl Monitoring {
+impl MonitorIo {
     pub(super) fn new(deps: &Deps, flavor: Flavor) -> Self {
         Self {
             pods: Pods::new(&deps.caches, flavor, deps.queues.clone()),
@@ -115,9 +115,9 @@ impl Shared {
                     self.reporter.report_outcome(cronjob, &record, counted_before);
                 }
                 Effect::Confirm(confirmation) => {
-                    self.monitoring.read(&cronjob.key, Read::Confirmation(Arc::downgrade(&confirmation)));
+                    self.monitor_io.read(&cronjob.key, Read::Confirmation(Arc::downgrade(&confirmation)));
                 }
-                Effect::ReadLog(read) => self.monitoring.read(&cronjob.key, Read::Log(Arc::downgrade(&read))),
+                Effect::ReadLog(read) => self.monitor_io.read(&cronjob.key, Read::Log(Arc::downgrade(&read))),
             }
         }
     }

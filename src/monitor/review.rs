@@ -1,4 +1,4 @@
-//! The query that the controller's monitor runs on a CronJob. A [`Review`] has the CronJob's health, and the outcomes
+//! The query that the monitor runs on a CronJob. A [`Review`] has the CronJob's health, and the outcomes
 //! that its run history still lacks because this controller did not start those runs: Jobs that a user created by hand,
 //! and all runs of an *observed* CronJob, which another controller runs.
 
@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::analysis::Analysis;
-use super::inferred::LONGEST_GAP;
-use super::{AsOf, Controller, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, recorded};
 use crate::health::{Assessment, Facts, GRACE, assess};
 use crate::model::{
     Blocked, CreateError, FinishedRun, Job, JobObject, JobResult, LONGEST_ADMISSION, Policy, Reason, SkipCause,
     SkippedRuns, WallTime, earlier_of, unix_minutes,
 };
 use crate::plan::PendingRuns;
+use crate::query::{
+    Analysis, AsOf, Controller, CronJobSnapshot, Evidence, LONGEST_GAP, Run, RunOutcome, RunSource, recorded,
+};
 
 /// How long to wait for the other controller, and for our caches, before a run counts as skipped.
 const SETTLED_AFTER: TimeDelta = TimeDelta::seconds(10);

@@ -72,7 +72,7 @@ impl Shared {
         let mut jobs = self.jobs_of(cronjob);
         jobs.sort_by_key(|job| job.creation_time);
         let newest_finished = jobs.iter().rfind(|job| job.finish.is_some()).map(|job| job.uid.clone());
-        let may_have_failure = |job: &&Arc<JobObject>| !job.succeeded && self.monitoring.pods.may_hold_up(&job.uid);
+        let may_have_failure = |job: &&Arc<JobObject>| !job.succeeded && self.monitor_io.pods.may_hold_up(&job.uid);
         let mut containers = Vec::new();
         for job in jobs.iter().rev().filter(may_have_failure).take(History::KEPT) {
             let Some(container) = self.findings(job).failed_container(job) else { continue };
@@ -100,7 +100,7 @@ impl Shared {
                 tracing::debug!(%pod, container = &**name, "no log: {}", unread.why());
             }
             read.store(output);
-            self.monitoring.enqueue(cronjob);
+            self.monitor_io.enqueue(cronjob);
             if bytes > LARGE_BYTES {
                 sleep(Duration::from_secs_f64(bytes as f64 / BYTES_PER_SECOND)).await;
             }
@@ -111,7 +111,7 @@ impl Shared {
         if read.has_expired(self.clock.wall()) {
             return Err(UnreadLog::Late);
         }
-        let rate = &self.monitoring.log_rate;
+        let rate = &self.monitor_io.log_rate;
         rate.wait().await;
         let permit = if read.is_awaited(self.clock.wall()) { None } else { rate.long_reads.try_acquire().ok() };
         let limit = if permit.is_some() { LONG_READ_TIMEOUT } else { READ_TIMEOUT };

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use crate::controllers::cronjob::shared::Shared;
 use crate::diagnosis::{FailedContainer, JobFindings};
 use crate::model::{Job, JobObject, KeepOutput, NotificationRoute, ObjectKey, OutputLimits, Uid, WallTime};
-use crate::monitor::Sources;
+use crate::monitor::{Sources, Watch};
 use crate::plan::{Calendar, CronJobObject};
-use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, Watch};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence};
 
 impl Shared {
     /// The Jobs of `cronjob`, and the recently deleted ones that had finished.
@@ -34,7 +34,7 @@ impl Sources for Shared {
     fn snapshot(&self, cronjob: CronJobObject, calendar: Option<Arc<Calendar>>) -> (CronJobSnapshot, Evidence) {
         let jobs = self.jobs_of(&cronjob);
         let unsuccessful = jobs.iter().filter(|job| !job.succeeded).map(|job| &**job);
-        let mut evidence = self.monitoring.pods.evidence(Some(&cronjob.uid), unsuccessful);
+        let mut evidence = self.monitor_io.pods.evidence(Some(&cronjob.uid), unsuccessful);
         let run_by_us = jobs.iter().filter(|job| job.finish.is_none() && self.runs_job(job));
         evidence.jobs_run_by_us = Some(run_by_us.map(|job| job.uid.clone()).collect());
         let (controller, neighbours) = (self.role(&cronjob).into(), self.neighbours(&cronjob));
@@ -62,7 +62,7 @@ impl Sources for Shared {
     }
 
     fn findings(&self, job: &JobObject) -> JobFindings {
-        self.monitoring.pods.evidence(None, [job]).findings(job, self.clock.wall())
+        self.monitor_io.pods.evidence(None, [job]).findings(job, self.clock.wall())
     }
 
     fn failed_containers(&self, cronjob: &CronJobObject, now: WallTime) -> Vec<FailedContainer> {
@@ -75,7 +75,7 @@ impl Sources for Shared {
 
     fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool {
         let may_need_cause = || self.jobs.store.children(&cronjob.uid).iter().any(|job| !job.succeeded);
-        self.awaits_admissions(&cronjob.key) || self.monitoring.pods.are_expected() && may_need_cause()
+        self.awaits_admissions(&cronjob.key) || self.monitor_io.pods.are_expected() && may_need_cause()
     }
 
     fn mask_again(&self, output: &str) -> Option<String> {

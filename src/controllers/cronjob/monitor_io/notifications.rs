@@ -89,7 +89,7 @@ impl Shared {
         let content = snapshot.notifications(self.as_of(now), &evidence, assessment);
         let content = |announcement: &Announcement| {
             let mut notification = Notification { shares_output: self.options.read_logs, ..content(announcement) };
-            self.monitoring.namespaces.explain(base, &mut notification);
+            self.monitor_io.namespaces.explain(base, &mut notification);
             // Stored output may be older than a rule or a pattern.
             if let Some(output) = &mut notification.termination_message {
                 *output = notifier.mask().apply(output, &[]);
@@ -99,7 +99,7 @@ impl Shared {
         let (shared, key) = (Arc::downgrade(self), base.key.clone());
         let enqueue = Arc::new(move || {
             if let Some(shared) = shared.upgrade() {
-                shared.monitoring.enqueue(&key);
+                shared.monitor_io.enqueue(&key);
             }
         });
         let unsettled =
