@@ -92,6 +92,8 @@ fn serialize_cause<S: serde::Serializer>(cause: &Option<Diagnosis>, serializer: 
 impl Run {
     /// The reason of a run whose Job was stuck, and was deleted.
     pub(crate) const DELETED_STUCK: &str = "DeletedWhileStuck";
+    /// The `reason` of another run that counts as failed because its Job was deleted before it finished.
+    pub(crate) const DELETED_UNFINISHED: &str = "DeletedUnfinished";
 
     pub(crate) fn new(scheduled_time: WallTime, outcome: RunOutcome, source: RunSource) -> Self {
         Self {

@@ -254,6 +254,12 @@ impl State {
         firing: &[Alert],
         inherited: &[Alert],
     ) {
+        let id = (key.0, key.1.clone());
+        for outbox in &mut self.outboxes {
+            if outbox.outbreaks.set_firing(&id, !firing.is_empty()) {
+                outbox.on_changed(None);
+            }
+        }
         for outbox in self.outboxes.iter_mut().filter(|outbox| outbox.protocol.takes_alerts()) {
             let recipient = route.0.iter().find(|recipient| *recipient.name == outbox.name);
             let wanted = recipient.map(|recipient| recipient.alerts).unwrap_or_default();

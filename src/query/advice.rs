@@ -335,6 +335,9 @@ impl Analysis<'_> {
             {
                 self.for_queue()
             }
+            (RunOutcome::Failed, _) if run.reason.as_deref() == Some(Run::DELETED_UNFINISHED) => {
+                advise("Find out what deletes its running Jobs, such as a cleaner or a Git sync that prunes them.")
+            }
             (RunOutcome::Failed, _) if has_no_logs(run) || run.was_deleted_stuck() => return None,
             (RunOutcome::Failed, Some(job)) if self.evidence.has_no_pods(job) => {
                 run.output().is_none().then(|| advise("Its Pods are deleted, and their logs with them."))?

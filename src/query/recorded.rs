@@ -295,7 +295,7 @@ fn of_entry(snapshot: &CronJobSnapshot, run: &FinishedRun) -> Run {
         text::sentences([result.map(str::to_owned), cause.map(ToString::to_string), survived_failure.map(despite)]);
     let reason = match run.removal {
         Removal::Stuck => Some(Run::DELETED_STUCK),
-        Removal::Failed => Some("DeletedUnfinished"),
+        Removal::Failed => Some(Run::DELETED_UNFINISHED),
         Removal::Unfinished | Removal::Unseen => cause.and_then(|cause| cause.job_reason.as_deref()),
     };
     Run {

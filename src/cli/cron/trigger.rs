@@ -29,18 +29,19 @@ Examples:
   cronjob-controller trigger backup --env MODE=full --wait --logs
   cronjob-controller trigger --failed -A --since 2h")]
 pub(in crate::cli) struct TriggerArgs {
-    /// Names of CronJobs.
-    #[arg(value_name = "NAME", required_unless_present = "failed", conflicts_with_all = ["all_namespaces", "failed"])]
+    /// Names of CronJobs. With --failed, it chooses among them.
+    #[arg(value_name = "NAME", required_unless_present = "failed", conflicts_with = "all_namespaces")]
     names: Vec<String>,
     /// Choose the CronJobs that have not succeeded since a failed or missed run, unless they are suspended, paused,
     /// frozen or running. It lists them and asks first.
     #[arg(long, conflicts_with = "logs")]
     failed: bool,
     /// With --failed, only CronJobs with these labels, for example team=shop.
-    #[arg(short = 'l', long, conflicts_with = "names", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(short = 'l', long, conflicts_with = "names", requires = "failed")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     selector: Option<String>,
     /// With --failed, only runs that failed or were missed since this time: 2h, 'today 02:00', 2026-03-01T02:00Z.
-    #[arg(long, value_name = "TIME", conflicts_with = "names")]
+    #[arg(long, value_name = "TIME")]
     since: Option<When>,
     /// With --failed, do not ask.
     #[arg(short, long)]
@@ -59,12 +60,14 @@ pub(in crate::cli) struct TriggerArgs {
 
 pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
     let TriggerArgs { names, failed, selector, since, yes, request, direct, logs, change } = args;
+    ensure!(failed || since.is_none(), "--since needs --failed");
+    let selection =
+        if names.is_empty() { selector.map_or(Selection::All, Selection::Labels) } else { Selection::Names(names) };
     let mut session = change.connect().await?;
     let snapshots = if failed {
-        let choice = Choice { selection: selector.map_or(Selection::All, Selection::Labels), since };
-        choice.confirmed(&mut session, yes).await?
+        Choice { selection, since }.confirmed(&mut session, yes).await?
     } else {
-        session.snapshots(&Selection::Names(names)).await?
+        session.snapshots(&selection).await?
     };
     ensure!(failed || !snapshots.is_empty(), "no CronJob in {} matches", session.scope);
     let is_single = snapshots.len() == 1;
@@ -83,7 +86,8 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
         };
         request.wait(end).await
     };
-    apply_to(&session, snapshots, Progress::Shown, action).await
+    let progress = if session.client.dry_run == DryRun::None { Progress::Shown } else { Progress::Hidden };
+    apply_to(&session, snapshots, progress, action).await
 }
 
 /// The flags of `--failed`.

@@ -134,9 +134,8 @@ fn digest(waiting: &[Entry], context: MessageContext) -> (Request, usize) {
     if covered > parts.len() {
         parts.push(overflow_summary(&Vec::from_iter(rest.iter().flat_map(|it| it.notifications.iter().cloned()))));
     }
-    if covered > 1 {
-        let notifications: usize = waiting[..covered].iter().map(|it| it.notifications.len()).sum();
-        parts.insert(0, format!("*{notifications} notifications*"));
+    if covered > 1 && waiting[..covered].iter().all(|it| it.report.is_none()) {
+        parts.insert(0, format!("*{covered} notifications*"));
     }
     (request(&parts.join("\n\n"), context), covered)
 }

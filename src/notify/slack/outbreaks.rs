@@ -11,7 +11,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::time::Instant;
 
 use super::cause::Cause;
-use crate::model::{Notification, NotificationKind, ObjectKey, Recipient, Uid, WallTime};
+use crate::model::{Flavor, Notification, NotificationKind, ObjectKey, Recipient, Uid, WallTime};
 use crate::notify::protocol::DEFAULT_LIFETIME;
 use crate::notify::queue::CAPACITY;
 
@@ -28,6 +28,12 @@ const PLANNING_INTERVAL: Duration = Duration::from_secs(1);
 /// How many notification IDs are kept for each CronJob.
 const MAX_IDS: usize = 4;
 
+type MemberId = (Flavor, ObjectKey);
+
+fn id_of(notification: &Notification) -> MemberId {
+    (notification.flavor, notification.cronjob.clone())
+}
+
 /// One part of a message.
 pub(in crate::notify) struct Entry {
     /// Without a `report`, exactly one.
@@ -39,6 +45,8 @@ pub(in crate::notify) struct Entry {
 pub(super) struct Report {
     pub(super) cause: Arc<Cause>,
     pub(super) line: String,
+    /// Whether the lines of other CronJobs have other numbers or names.
+    pub(super) lines_differ: bool,
     /// The scheduled time of the earliest affected run.
     pub(super) since: WallTime,
     /// The CronJobs that have not recovered, as far as the receiver has been notified.
@@ -54,6 +62,7 @@ pub(super) struct Ending {
     /// The CronJobs whose recovery this update is about.
     pub(super) news: Vec<ObjectKey>,
     pub(super) deleted: usize,
+    pub(super) acknowledged: usize,
     /// The CronJobs whose recovery the receiver still expects.
     pub(super) broken: Vec<ObjectKey>,
 }
@@ -63,6 +72,8 @@ enum Condition {
     Broken,
     /// It had the problem, and does not notify of recoveries.
     Untracked,
+    /// Its alerts have ended without a recovery, as when a user suspends it.
+    Acknowledged,
     Recovered,
     Deleted,
 }
@@ -98,8 +109,9 @@ impl Pace {
 
 struct Outbreak {
     line: String,
+    lines_differ: bool,
     since: WallTime,
-    members: BTreeMap<Uid, Member>,
+    members: BTreeMap<MemberId, Member>,
     last_spread: Instant,
     spread: Pace,
     recovery: Pace,
@@ -121,7 +133,7 @@ impl Outbreak {
     fn members_of(&self, notifications: &[Arc<Notification>]) -> Vec<&Member> {
         let mut seen = FxHashSet::default();
         let distinct = notifications.iter().filter(|notification| seen.insert(&notification.uid));
-        distinct.filter_map(|notification| self.members.get(&notification.uid)).collect()
+        distinct.filter_map(|notification| self.members.get(&id_of(notification))).collect()
     }
 
     /// When the update about `news` is due.
@@ -144,11 +156,13 @@ impl Outbreak {
             recovered: self.cronjobs(|condition| condition == Condition::Recovered).len(),
             news: ended.iter().filter(|it| it.condition == Condition::Recovered).map(|it| it.cronjob.clone()).collect(),
             deleted: self.cronjobs(|condition| condition == Condition::Deleted).len(),
+            acknowledged: self.cronjobs(|condition| condition == Condition::Acknowledged).len(),
             broken: self.cronjobs(|condition| condition == Condition::Broken),
         });
         Report {
             cause: cause.clone(),
             line: self.line.clone(),
+            lines_differ: self.lines_differ,
             since: self.since,
             affected: self.cronjobs(|condition| !condition.has_ended()),
             news: affected.iter().map(|member| member.cronjob.clone()).collect(),
@@ -161,7 +175,7 @@ impl Outbreak {
 #[derive(Default)]
 pub(in crate::notify) struct Outbreaks {
     by_cause: FxHashMap<Arc<Cause>, Outbreak>,
-    cause_of: FxHashMap<Uid, Arc<Cause>>,
+    cause_of: FxHashMap<MemberId, Arc<Cause>>,
     /// Set if the last plan has left notifications to wait.
     hold: Option<Hold>,
 }
@@ -182,7 +196,7 @@ impl Outbreaks {
             NotificationKind::Failed | NotificationKind::Missed | NotificationKind::Stuck => {
                 match Cause::of(notification, recipient.gets_output) {
                     Some((cause, line)) => self.join(Arc::new(cause), line, notification, recipient, now),
-                    None => self.leave(&notification.uid),
+                    None => self.leave(&id_of(notification)),
                 }
             }
         }
@@ -196,22 +210,23 @@ impl Outbreaks {
         recipient: &Recipient,
         now: Instant,
     ) {
-        let uid = &notification.uid;
-        if self.cause_of.get(uid) != Some(&cause) {
-            self.leave(uid);
+        let id = &id_of(notification);
+        if self.cause_of.get(id) != Some(&cause) {
+            self.leave(id);
             if self.cause_of.len() >= CAPACITY {
                 return;
             }
         }
         let cause = self.by_cause.get_key_value(&cause).map_or(cause.clone(), |(known, _)| known.clone());
-        self.cause_of.insert(uid.clone(), cause.clone());
+        self.cause_of.insert(id.clone(), cause.clone());
         let since = notification.scheduled_time;
         let outbreak = self.by_cause.entry(cause).or_insert_with(|| {
             let (members, spread, recovery) = Default::default();
-            Outbreak { line, since, members, last_spread: now, spread, recovery }
+            Outbreak { line: line.clone(), lines_differ: false, since, members, last_spread: now, spread, recovery }
         });
+        outbreak.lines_differ |= outbreak.line != line;
         outbreak.since = outbreak.since.min(since);
-        if outbreak.members.get(uid).is_none_or(|member| member.condition.has_ended()) {
+        if outbreak.members.get(id).is_none_or(|member| member.condition.has_ended()) {
             if outbreak.last_spread + SPREADS_FOR < now {
                 (outbreak.spread, outbreak.recovery) = Default::default();
             }
@@ -220,16 +235,16 @@ impl Outbreaks {
         let is_tracked = recipient.changes.contains(NotificationKind::Recovered);
         let condition = if is_tracked { Condition::Broken } else { Condition::Untracked };
         let new = || Member { cronjob: notification.cronjob.clone(), condition, ids: Vec::new(), notified: now };
-        outbreak.members.entry(uid.clone()).or_insert_with(new).update(condition, notification, now);
+        outbreak.members.entry(id.clone()).or_insert_with(new).update(condition, notification, now);
     }
 
     fn end(&mut self, notification: &Notification, now: Instant) {
-        let Some(cause) = self.cause_of.get(&notification.uid) else { return };
+        let Some(cause) = self.cause_of.get(&id_of(notification)) else { return };
         let Some(outbreak) = self.by_cause.get_mut(cause) else { return };
-        let Some(member) = outbreak.members.get_mut(&notification.uid) else { return };
+        let Some(member) = outbreak.members.get_mut(&id_of(notification)) else { return };
         // An earlier recovery has ended the problem of the outbreak, so this one ends another.
         if member.condition.has_ended() {
-            return self.leave(&notification.uid);
+            return self.leave(&id_of(notification));
         }
         let condition = if notification.is_deletion { Condition::Deleted } else { Condition::Recovered };
         member.update(condition, notification, now);
@@ -238,10 +253,23 @@ impl Outbreaks {
         }
     }
 
-    fn leave(&mut self, uid: &Uid) {
-        let Some(cause) = self.cause_of.remove(uid) else { return };
+    /// Takes in whether a CronJob has a firing alert, and returns whether that has changed an outbreak.
+    pub(in crate::notify) fn set_firing(&mut self, id: &MemberId, is_firing: bool) -> bool {
+        let outbreak = self.cause_of.get(id).and_then(|cause| self.by_cause.get_mut(cause));
+        let Some(member) = outbreak.and_then(|outbreak| outbreak.members.get_mut(id)) else { return false };
+        member.condition = match (member.condition, is_firing) {
+            (Condition::Broken, false) => Condition::Acknowledged,
+            (Condition::Acknowledged, true) => Condition::Broken,
+            _ => return false,
+        };
+        self.hold = None;
+        true
+    }
+
+    fn leave(&mut self, id: &MemberId) {
+        let Some(cause) = self.cause_of.remove(id) else { return };
         let Some(outbreak) = self.by_cause.get_mut(&cause) else { return };
-        outbreak.members.remove(uid);
+        outbreak.members.remove(id);
         if outbreak.members.is_empty() {
             self.by_cause.remove(&cause);
         }
@@ -264,7 +292,7 @@ impl Outbreaks {
         let mut alone: FxHashSet<&Uid> = queued.iter().filter(|it| !self.includes(it)).map(|it| &it.uid).collect();
         let mut by_cause: FxHashMap<Arc<Cause>, Vec<Arc<Notification>>> = FxHashMap::default();
         for notification in queued.iter().filter(|notification| !alone.contains(&notification.uid)) {
-            if let Some(cause) = self.cause_of.get(&notification.uid) {
+            if let Some(cause) = self.cause_of.get(&id_of(notification)) {
                 by_cause.entry(cause.clone()).or_default().push(notification.clone());
             }
         }
@@ -292,8 +320,8 @@ impl Outbreaks {
     }
 
     fn includes(&self, notification: &Notification) -> bool {
-        let outbreak = self.cause_of.get(&notification.uid).and_then(|cause| self.by_cause.get(cause));
-        let member = outbreak.and_then(|outbreak| outbreak.members.get(&notification.uid));
+        let outbreak = self.cause_of.get(&id_of(notification)).and_then(|cause| self.by_cause.get(cause));
+        let member = outbreak.and_then(|outbreak| outbreak.members.get(&id_of(notification)));
         member.is_some_and(|member| member.ids.contains(&notification.id))
     }
 
@@ -303,9 +331,9 @@ impl Outbreaks {
         for (cause, outbreak) in &self.by_cause {
             let is_over = !has_news(cause) && outbreak.members.values().all(|member| member.condition.has_ended());
             let members = outbreak.members.iter().filter(|(_, it)| is_over || it.notified + DEFAULT_LIFETIME < now);
-            past.extend(members.map(|(uid, _)| uid.clone()));
+            past.extend(members.map(|(id, _)| id.clone()));
         }
-        past.iter().for_each(|uid| self.leave(uid));
+        past.iter().for_each(|id| self.leave(id));
     }
 
     /// Starts the interval until the next update, once the receiver is done with `entry`.

@@ -4,18 +4,22 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::outbreaks::{Ending, Report};
-use super::{MAX_SHARED_OUTPUT_BYTES, code_block, code_span};
+use super::{code_block, code_span};
 use crate::model::{NotificationKind, ObjectKey};
 use crate::notify::text;
 
 /// The limit for a list of CronJobs.
 const MAX_NAMES_BYTES: usize = 180;
 const MAX_NAMESPACES_BYTES: usize = 120;
+const MAX_LINE_BYTES: usize = 250;
+/// The limit for commands that name each CronJob.
+const MAX_COMMANDS_BYTES: usize = 300;
 
 pub(super) fn entry(report: &Report) -> String {
     let cause = report.cause.word.as_ref().map(|word| format!(": {}", code_span(word, 60))).unwrap_or_default();
     let since = text::timestamp(report.since);
-    let line = code_block(&report.line, MAX_SHARED_OUTPUT_BYTES);
+    let remark = if report.lines_differ { "\nThe others differ only in numbers or names." } else { "" };
+    let line = code_block(&report.line, MAX_LINE_BYTES).map(|block| block + remark);
     let mut lines = Vec::new();
     if !report.news.is_empty() {
         lines.push(format!("*{}*{cause} (since {since})", subject(report.affected.len(), report.cause.kind)));
@@ -54,6 +58,9 @@ fn outcome(ending: &Ending) -> String {
     if ending.deleted > 0 {
         parts.push(format!("{} deleted without recovering", ending.deleted));
     }
+    if ending.acknowledged > 0 {
+        parts.push(format!("{} suspended or no longer watched", ending.acknowledged));
+    }
     if !ending.broken.is_empty() {
         parts.push(format!("{} still broken", ending.broken.len()));
     }
@@ -69,8 +76,21 @@ fn next_step(report: &Report) -> Option<String> {
     if report.ending.is_none() || report.cause.kind == NotificationKind::Stuck {
         return Some(format!("Next: {}", code_span(&format!("kubectl cron list {scope} --unhealthy"), 200)));
     }
+    if let Some(commands) = commands_by_name(remaining) {
+        return Some(format!("Run them again: {}", code_span(&commands, MAX_COMMANDS_BYTES)));
+    }
     let command = format!("kubectl cron trigger --failed {scope} --since {}", text::timestamp(report.since));
-    Some(format!("Run them again: {}", code_span(&command, 200)))
+    Some(format!("Run them again, with any others that have failed since: {}", code_span(&command, 200)))
+}
+
+/// One command for each namespace of the sorted `cronjobs`, unless that is too long.
+fn commands_by_name(cronjobs: &[ObjectKey]) -> Option<String> {
+    let command = |siblings: &[ObjectKey]| {
+        let names = Vec::from_iter(siblings.iter().map(|cronjob| &*cronjob.name)).join(" ");
+        format!("kubectl cron trigger --failed -n {} {names}", siblings[0].namespace)
+    };
+    let commands = Vec::from_iter(cronjobs.chunk_by(|one, other| one.namespace == other.namespace).map(command));
+    Some(commands.join("; ")).filter(|commands| commands.len() <= MAX_COMMANDS_BYTES)
 }
 
 fn names(cronjobs: &[ObjectKey]) -> String {

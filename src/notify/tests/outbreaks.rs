@@ -134,9 +134,22 @@ async fn the_last_recovery_and_a_relapse_are_told_at_once() {
     sleep_secs(60).await;
     let posts = posts(&rig);
     assert_eq!(Vec::from_iter(posts.iter().map(|(minute, _)| *minute)), [0, 3, 4, 5]);
-    assert!(posts[1].1.contains("trigger --failed -n team-0 --since"), "{posts:#?}");
+    assert!(posts[1].1.contains("Run them again: `kubectl cron trigger --failed -n team-0 sync-5`"), "{posts:#?}");
     assert!(posts[2].1.starts_with("*5 CronJobs recovered*, 1 deleted without recovering\n"), "{posts:#?}");
     assert!(posts[3].1.starts_with("CronJob `team-0/sync-0` *failed*"), "{posts:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_suspended_cronjob_is_not_broken_and_does_not_delay_the_end() {
+    let rig = rig();
+    (0..6).for_each(|index| refuse(&rig, index, 1));
+    sleep_secs(60).await;
+    (0..5).for_each(|index| _ = rig.send(&cronjob(index), 2, Recovered));
+    sleep_secs(30).await;
+    rig.set_alert(&cronjob(5), None);
+    sleep_secs(1).await;
+    let end = &posts(&rig)[1].1;
+    assert!(end.starts_with("*5 CronJobs recovered*, 1 suspended") && !end.contains("trigger"), "{end}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -91,6 +91,7 @@ async fn the_victims_of_an_outage_run_again(plane: &ControlPlane, due: WallTime)
     }
     plane.cron(0, &format!("{line} --dry-run"));
     assert_has(&plane.cron(0, &format!("{line} --since {}", rfc3339(minutes_from_now(2)))), "No CronJob");
+    assert_has(&plane.cron(1, "trigger --failed -n victims a healthy"), "a run of 1 CronJob now");
     assert_eq!(jobs(), 5);
     assert_has(&plane.cron(0, &format!("{line} --since 9h --yes --wait")), "[2/2]");
     assert_eq!((jobs(), health()), (7, json!(["Healthy", "Healthy", "Healthy", "Failing", "Suspended"])));
