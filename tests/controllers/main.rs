@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 mod controller;
+mod fault_guard;
 mod job_controller;
 mod job_simulation;
 #[path = "../support/request.rs"]

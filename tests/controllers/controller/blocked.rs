@@ -1,4 +1,4 @@
-//! What users reported of runs that meet an earlier one: it hangs, was deleted, was made by hand, or is about to end.
+//! Runs that meet an earlier one, which hangs, was deleted, was created by hand, or is about to end.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What users reported of finished Jobs that stay, of Jobs that go and should not, and of deletions that never end.
+//! The history limits: finished Jobs that must be deleted, Jobs that must stay, and deletions that never complete.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! What users reported of the nights in which clocks change, and of schedules read in the wrong zone. Due instants stand here as
-//! the peers' own parser gave them.
+//! Clock changes, and schedules that are read in the wrong time zone. The expected times come from the upstream controllers'
+//! parser.
 
 use std::time::Duration;
 

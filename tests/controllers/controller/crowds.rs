@@ -1,4 +1,4 @@
-//! What users reported of many CronJobs, and of many Jobs beside one: runs that come ever later, or never.
+//! Many CronJobs, and many Jobs beside one, must not delay or prevent its runs.
 
 use std::time::Duration;
 

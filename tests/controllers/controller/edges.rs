@@ -1,4 +1,4 @@
-//! What users reported at the edges of the API: names, texts that no schedule is, namespaces that end, a status that is refused.
+//! Unusual input and responses: odd names, invalid schedules, terminating namespaces and a rejected status.
 
 use std::time::Duration;
 

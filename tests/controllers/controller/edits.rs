@@ -1,4 +1,4 @@
-//! What users reported of edits: a schedule that lies before the edit, intervals that drift, a schedule that becomes denser.
+//! Edits of the schedule: times before the edit, intervals that drift, and a schedule that becomes more frequent.
 
 use std::time::Duration;
 

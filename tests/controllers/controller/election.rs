@@ -114,9 +114,7 @@ async fn a_kind_that_cannot_be_listed_keeps_nobody_else_from_working() {
 async fn who_can_list_nothing_leaves_the_lease_to_others() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({}))).await;
-    for verb in [Verb::List, Verb::Watch] {
-        replicas.world.sandbox.faults().install(Fault::refuse(403, None).on(verb));
-    }
+    replicas.world.sandbox.faults().install(Fault::refuse(403, None).on(Verb::List).on(Verb::Watch));
     let cold = replicas.start();
     replicas.pass_until("2026-03-01T10:02:30Z").await;
     assert_eq!((cold.leadership.is_ours(), replicas.holder().as_str()), (false, ""));
@@ -442,6 +440,8 @@ async fn whatever_befalls_replicas_each_run_starts_once_and_nobody_writes_out_of
                 json!({"successfulJobsHistoryLimit": 0, "failedJobsHistoryLimit": 0, "startingDeadlineSeconds": 50});
             replicas.world.create(&cronjob(&format!("k{n:02}"), "* * * * *", spec)).await;
         }
+        // A brief fault that hits by chance may hit nothing.
+        replicas.world.fault_guard.tolerated = usize::MAX;
         let mut rng = StdRng::seed_from_u64(seed);
         let mut team = vec![replicas.start(), replicas.start(), replicas.start()];
         replicas.settle().await;
@@ -487,6 +487,8 @@ async fn forbid_holds_over_an_outage_that_ended_the_term_and_hid_the_run_before_
         replicas.pass_until(back).await;
         assert!(!only.leadership.is_ours());
         sandbox.faults().remove(blind);
+        // This only keeps a second create from finding the Job. A controller that looks it up sends none.
+        replicas.world.fault_guard.tolerated = 1;
         let refused = sandbox.faults().install(Fault::refuse(500, None).on(Verb::Create).resource("batch", "jobs"));
         only.partition(false);
         replicas.pass_until("2026-03-01T10:02:00Z").await;

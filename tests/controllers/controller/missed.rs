@@ -1,5 +1,5 @@
-//! What users reported of runs that came late or never: after a time without a controller, after a suspension, with a short
-//! deadline, behind a run that hangs, and when the status could not be written.
+//! Late and missed runs: after an outage of the controller, after a suspension, with a short deadline, behind a run that hangs,
+//! and when the status cannot be written.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What users reported of very many Jobs: others' that cost us, and our own that nobody ends.
+//! Very many Jobs: those of other owners, and a CronJob's own that never finish.
 
 use std::time::Duration;
 

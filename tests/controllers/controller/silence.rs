@@ -1,4 +1,4 @@
-//! What users reported of connections that die without a word: nothing comes any more, and nothing says so.
+//! Connections that stop delivering without an error.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! What users reported of runs that started twice or too early: a process that dies between the Job and its record, a record that
-//! cannot be written or is seen late, replicas that change, and everything shown once more.
+//! Runs that could start twice or too early: the process dies between the Job and its record, the record cannot be written or is
+//! seen late, the leader changes, or a watch repeats its events.
 
 use std::time::Duration;
 

@@ -28,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::{Service, ServiceExt};
 
+use crate::fault_guard::FaultGuard;
 use crate::setup::default_setup;
 
 /// An instant from its RFC 3339 text.
@@ -78,6 +79,7 @@ impl Observer for Ear {
 /// The server, which outlives controllers, and the controllers that run now.
 pub(crate) struct World {
     pub(crate) sandbox: Sandbox,
+    pub(crate) fault_guard: FaultGuard,
     pub(crate) clock: Clock,
     /// For controllers that are started from now on.
     pub(crate) options: Options,
@@ -207,6 +209,7 @@ impl World {
         tasks.spawn(async move { server.run_background(cancel).await });
         let options = Options::default();
         Self {
+            fault_guard: FaultGuard::new(&sandbox),
             sandbox,
             clock,
             options,
@@ -410,8 +413,6 @@ impl World {
     /// Ends everything.
     pub(crate) async fn end(mut self) {
         self.stop().await;
-        let unfired = self.sandbox.faults().unfired();
-        assert!(unfired.is_empty(), "these faults never hit a request: {unfired:?}");
         self.background.cancel();
         self.tasks.close();
         self.tasks.wait().await;

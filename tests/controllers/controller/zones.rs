@@ -1,4 +1,4 @@
-//! What users reported of zones: none given, one inside the schedule, and texts that look like one.
+//! Time zones: none, one inside the schedule, and text that only looks like one.
 
 use std::time::Duration;
 

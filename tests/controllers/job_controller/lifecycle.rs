@@ -469,8 +469,10 @@ async fn a_pod_that_ended_unseen_keeps_no_job_from_ending() {
     for lost_answers in [0, 1] {
         let world = World::new();
         world.pass(90).await;
-        let lost = Fault::lost_answer().resource("", "pods").on(Verb::Patch).times(lost_answers);
-        world.sandbox.faults().install(lost);
+        if lost_answers > 0 {
+            let lost = Fault::lost_answer().resource("", "pods").on(Verb::Patch).times(lost_answers);
+            world.sandbox.faults().install(lost);
+        }
         let silent = Fault::refuse(500, None).resource("", "pods").on(Verb::Watch).on(Verb::List);
         let silent = world.sandbox.faults().install(silent);
         world.sandbox.cut_watches();

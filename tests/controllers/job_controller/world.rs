@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::fault_guard::FaultGuard;
 use crate::setup::default_setup;
 
 pub(crate) const OURS: &str = "acme.io/ours";
@@ -39,6 +40,7 @@ pub(crate) fn seconds(count: u64) -> Duration {
 /// The server, which outlives controllers, and the controllers that run now.
 pub(crate) struct World {
     pub(crate) sandbox: Sandbox,
+    _fault_guard: FaultGuard,
     pub(crate) clock: Clock,
     /// For controllers that are started from now on.
     pub(crate) options: Options,
@@ -73,6 +75,7 @@ impl World {
         tasks.spawn(async move { server.run_background(cancel).await });
         let options = Options { mandate: Mandate::all(OURS), ..Options::default() };
         let mut world = Self {
+            _fault_guard: FaultGuard::new(&sandbox),
             sandbox,
             clock,
             options,
