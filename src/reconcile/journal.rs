@@ -225,8 +225,9 @@ impl Journal {
     /// The history to write, trimmed and then reduced by `fit` to its size limit. `None` if the API server has recently
     /// rejected the annotation.
     ///
-    /// `next` is the next scheduled time, and `marked` says whether the CronJob is adopted. `observed_schedule` is the
-    /// fingerprint of the schedule if another controller starts the runs and this one only records them.
+    /// `next` is the next scheduled time, and `marked` says whether the built-in controller is running too.
+    /// `observed_schedule` is the fingerprint of the schedule if another controller starts the runs and this one only
+    /// records them.
     pub(super) fn snapshot(
         &mut self,
         next: Option<WallTime>,

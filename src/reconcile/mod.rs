@@ -13,7 +13,7 @@
 //! Invariants:
 //! - Nothing here does I/O, reads a clock, draws random numbers or iterates in random order. The same inputs give the
 //!   same requests, events and status.
-//! - Under `concurrencyPolicy: Forbid`, no Job is created while `status.active` lists one.
+//! - Under `concurrencyPolicy: Forbid`, no Job is created while `status.active` lists one, unless a request forces it.
 //! - `status.lastScheduleTime` never decreases.
 //! - The name of a scheduled Job is derived from its scheduled time.
 //! - Every deviation from the upstream controllers is a named rule in `docs/parity.md`; see [`Rule`]. Comments cite

@@ -1,12 +1,12 @@
 //! [`Reconcile`], one reconcile of one CronJob as a state machine. It returns an API request, takes the response, and
 //! so on until it is done.
 //!
-//! Begin reading at `phases` in `driver.rs`. Each phase is a type at the top of its file, above the methods that it
-//! calls. This file has [`ReconcileState`], which they share. A "child" is a Job that the CronJob controls. Comments
-//! cite the rules of `docs/parity.md`, which are the deviations from the upstream controllers.
+//! Begin reading at `phases` in `driver.rs`. Each phase that sends requests is a type at the top of its file, above the
+//! methods that it calls. This file has [`ReconcileState`], which they share. A "child" is a Job that the CronJob
+//! controls. Comments cite the rules of `docs/parity.md`, which are the deviations from the upstream controllers.
 //!
 //! Invariants:
-//! - It does no I/O and reads no clock. All decisions use the same `now`.
+//! - It does no I/O and reads no clock. The due runs are found for one `now`.
 //! - Nothing is in flight between two requests, so a test can interrupt it at each gap.
 //! - It decides on one copy of the CronJob, `base`, and bases its writes on that copy (rule `consistent-live-copy`).
 //! - Schedule searches for the one run that it starts have a [`Budget`] of their own. All other searches share one.
@@ -288,7 +288,7 @@ impl<'a> ReconcileState<'a> {
             && job.controller.as_ref().is_some_and(|owner| owner.uid == self.base.uid)
     }
 
-    /// Ends the reconcile with an error. Changes to the status are still written (rule `status-always-written`).
+    /// Stops deciding, with an error. Changes to the status are still written (rule `status-always-written`).
     fn fail(&mut self, error: StepError) -> Stop {
         self.outcome.error = Some(error);
         Stop::Deciding

@@ -391,7 +391,7 @@ impl ReconcileState<'_> {
         }
     }
 
-    /// Records the Job of the run scheduled at `at` in the status, and ends the reconcile.
+    /// Records the Job of the run scheduled at `at` in the status. Nothing is left to decide after that.
     fn record(&mut self, at: WallTime, job: Arc<Job>) -> Stop {
         self.add_active(&job, at);
         self.memory.writes.on_created(job, self.now);

@@ -151,8 +151,10 @@ impl<'a> Reconcile<'a> {
 
     fn stop(&mut self, stop: Stop) {
         self.current = None;
-        let is_next = |name: &PhaseName| matches!((stop, name), (Stop::Deciding, PhaseName::Assess));
-        while self.remaining().first().is_some_and(|name| !is_next(name)) {
+        while let Some(name) = self.remaining().first() {
+            if stop == Stop::Deciding && *name == PhaseName::Assess {
+                return;
+            }
             self.next += 1;
         }
     }

@@ -28,7 +28,8 @@ pub(super) enum Next {
     Continue,
 }
 
-#[derive(Clone, Copy, Debug)]
+/// Why the phases do not go on in order. It is no error: a run that has started stops the deciding too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub(super) enum Stop {
     /// Decide nothing more. What has been decided is still assessed and written.

@@ -188,7 +188,8 @@ impl ReconcileState<'_> {
         self.writes_history && self.base.history != StoredHistory::Newer && !self.memory.runs.journal.is_rejected()
     }
 
-    /// Chooses the requested run to start. Manual runs go before the scheduled run, and backfills after it.
+    /// Chooses the requested run to start. Backfills go after the scheduled run, and manual runs before it, except
+    /// under Replace.
     fn admit_requested(&mut self) -> Option<RunId> {
         let mut runs = std::mem::take(&mut self.requested).into_vec();
         // The lookups, if any, have succeeded.

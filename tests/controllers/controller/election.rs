@@ -440,8 +440,7 @@ async fn whatever_befalls_replicas_each_run_starts_once_and_nobody_writes_out_of
                 json!({"successfulJobsHistoryLimit": 0, "failedJobsHistoryLimit": 0, "startingDeadlineSeconds": 50});
             replicas.world.create(&cronjob(&format!("k{n:02}"), "* * * * *", spec)).await;
         }
-        // A brief fault that hits by chance may hit nothing.
-        replicas.world.fault_guard.tolerated = usize::MAX;
+        replicas.world.fault_guard.tolerated = usize::MAX; // A brief random fault may hit nothing.
         let mut rng = StdRng::seed_from_u64(seed);
         let mut team = vec![replicas.start(), replicas.start(), replicas.start()];
         replicas.settle().await;
