@@ -47,7 +47,9 @@ pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
     run(node, &setup, &release);
     the_watchdog_finds_the_leader(&node.in_namespace(NAMESPACE));
     // The incident has lasted through the upgrade, the adoption and the release.
-    assert_eq!(receiver.messages(), [alert]);
+    let deletion = node.wait_for("the end of the incident", || receiver.messages().into_iter().nth(1));
+    assert!(deletion.starts_with("CronJob `default/canary` *was deleted*"), "{deletion}");
+    assert_eq!(receiver.messages(), [alert, deletion]);
     unchanged_cronjobs_bring_their_error_lines(&node.in_namespace("readme"), &receiver);
 
     node.in_namespace(NAMESPACE).kubectl(&["delete", "secret", "team", "monitor"]);
