@@ -12,6 +12,8 @@ use crate::engine::{Changed, Entry, HOUR, MINUTE, Ms, Plan, SECOND, Subject, Tal
 /// How long a change may take to reach a receiver that is up, with a few of its requests failing.
 const DELIVERY: Ms = 100 * SECOND;
 const ALERT_LIFETIME: Ms = 5 * MINUTE;
+/// After the API server has rejected a history, the controller has it only in memory for this long.
+const UNSTORED_FOR: Ms = 10 * MINUTE;
 const UNHEALTHY: [&str; 6] = ["Invalid", "Behind", "Overdue", "Blocked", "Failing", "Missed"];
 
 /// Periods of faults, in order and without overlaps.
@@ -48,6 +50,7 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
     let (mut facts, mut said) = (BTreeMap::<String, Facts>::new(), BTreeMap::<&str, Said<'_>>::new());
     let (mut periods, mut clock, mut violations) = (Vec::new(), Times::new(plan), Vec::new());
     let start = Ms::try_from(plan.start.timestamp_millis()).unwrap();
+    let mut rejections = BTreeMap::<String, Vec<Ms>>::new();
     let mut end = 0;
     for entry in entries.iter().take_while(|it| !matches!(&it.what, What::Note(note) if note == "empty")) {
         clock.take_in(entry);
@@ -62,6 +65,9 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
                 } else {
                     said.entry(words[1]).or_default().push((entry.at, words[0], words[2]));
                 }
+            }
+            What::Said(event) if event.reason == "HistoryNotStored" => {
+                rejections.entry(event.about.to_string()).or_default().push(entry.at);
             }
             What::Breach(what) => {
                 violations.push(Violation { invariant: 12, at: entry.at, about: String::new(), what: what.clone() });
@@ -87,7 +93,9 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
         }
         let timeline = facts.timeline(&cron, &times, end, |at| of_cluster.first_within(at, at).is_none());
         let said = &said[&*about];
-        let judge = Judge { cron: &cron, facts: &facts, timeline, faults: &faults, of_receivers: &of_receivers, said };
+        let rejections = rejections.remove(&about).unwrap_or_default();
+        let (faults, of_receivers) = (&faults, &of_receivers);
+        let judge = Judge { cron: &cron, facts: &facts, timeline, faults, of_receivers, said, rejections };
         let found = judge.messages().chain(judge.chat()).chain(judge.counts()).chain(judge.states(&mut tally));
         violations.extend(found.map(|(invariant, at, what)| Violation { invariant, at, about: about.clone(), what }));
     }
@@ -151,6 +159,8 @@ struct Judge<'a> {
     faults: &'a Faults,
     of_receivers: &'a Faults,
     said: &'a Said<'a>,
+    /// When its history could not be stored.
+    rejections: Vec<Ms>,
 }
 
 /// The invariant, the time and what is wrong.
@@ -165,6 +175,16 @@ impl Judge<'_> {
     fn last(&self, channel: &str, at: Ms) -> Option<(Ms, &str)> {
         let before = &self.said[..self.said.partition_point(|it| it.0 <= at)];
         before.iter().rfind(|it| it.1 == channel).map(|(at, _, word)| (*at, *word))
+    }
+
+    fn is_unstored(&self, at: Ms) -> bool {
+        self.rejections.iter().any(|from| (*from..from + UNSTORED_FOR + DELIVERY).contains(&at))
+    }
+
+    /// Whether a fault may have cost the leader its term while only its memory knew what chat was last told.
+    fn may_have_forgotten_chat(&self, at: Ms) -> bool {
+        let Some((told, _)) = self.last("chat", at) else { return false };
+        self.is_unstored(told) && self.faults.first_within(told, told + UNSTORED_FOR).is_some()
     }
 
     fn fires(&self, alert: &str, at: Ms) -> bool {
@@ -228,7 +248,7 @@ impl Judge<'_> {
         let mut found = Vec::new();
         for &(at, _, word) in self.said.iter().filter(|it| it.1 == "counts") {
             let (mut least, mut most) = ([0, 0], [0, 0]);
-            let is_calm = self.faults.first_within(at.saturating_sub(DELIVERY), at).is_none();
+            let is_calm = self.faults.first_within(at.saturating_sub(DELIVERY), at).is_none() && !self.is_unstored(at);
             for job in self.facts.jobs.values() {
                 let Some((ended, end)) = job.end.filter(|(ended, _)| *ended <= at) else { continue };
                 let index = usize::from(end != End::Succeeded);
@@ -284,7 +304,8 @@ impl Judge<'_> {
                 tally.due += 1;
                 expect(30, !is_unhealthy && !self.alerts(at), "an alert fires without a problem");
                 expect(30, !self.is_down(at), "the check is down without a problem");
-                expect(31, !chat_is_open, "chat does not know that a problem has ended");
+                let is_closed = !chat_is_open || self.may_have_forgotten_chat(at);
+                expect(31, is_closed, "chat does not know that a problem has ended");
             }
             if always(|it| it.must_be_behind && !it.may_be_silent) {
                 expect(31, health == "Behind" && self.fires("CronJobBehind", at), "CronJobBehind does not fire");
