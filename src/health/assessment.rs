@@ -57,9 +57,9 @@ pub(crate) struct Assessment {
     pub(crate) has_succeeded: bool,
     /// The newest scheduled time that `spec.suspend` keeps from starting, and when that run would have started.
     pub(crate) suspended_run: Option<(WallTime, WallTime)>,
-    /// The new value of [`History::suspension`].
+    /// The new value of [`ReportState::suspension`](crate::model::ReportState::suspension).
     pub(crate) suspension: Option<Suspension>,
-    /// The new value of [`History::success_clock`].
+    /// The new value of [`ReportState::success_clock`](crate::model::ReportState::success_clock).
     pub(crate) success_clock: Option<SuccessClock>,
     /// Whether only `status.lastSuccessfulTime` shows the last success. It may belong to an older run whose end is
     /// missing from a stale cache.

@@ -49,8 +49,8 @@ pub(crate) struct Review {
     pub(crate) blocked: Option<Blocked>,
     /// Why the API server rejects the Job of an observed CronJob.
     pub(crate) create_error: Option<CreateError>,
-    /// For an observed CronJob, a new value of [`History::wrong_zone`](crate::model::History::wrong_zone) and the
-    /// message of the Warning to emit.
+    /// For an observed CronJob, a new value of [`ReportState::wrong_zone`](crate::model::ReportState::wrong_zone) and
+    /// the message of the Warning to emit.
     pub(crate) wrong_zone: Option<(u32, String)>,
     /// Whether the assessment reflects a miss or a deletion that is not recorded yet. The incident is updated only once
     /// it is.

@@ -29,7 +29,8 @@ impl CronJobSnapshot {
 }
 
 impl Analysis<'_> {
-    /// The value of [`History::wrong_zone`](crate::model::History::wrong_zone) for the current schedule and zone.
+    /// The value of [`ReportState::wrong_zone`](crate::model::ReportState::wrong_zone) for the current schedule and
+    /// zone.
     pub(crate) fn zone_hash(&self) -> u32 {
         stable_hash(source(&self.cronjob).into_iter().chain([self.zone.name()]))
     }

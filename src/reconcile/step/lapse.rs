@@ -76,7 +76,8 @@ impl ReconcileState<'_> {
         since
     }
 
-    /// Updates [`History::adopted`](crate::model::History::adopted) and the lapse, at the end of the decision.
+    /// Updates [`SchedulingState::adopted`](crate::model::SchedulingState::adopted) and the lapse, at the end of the
+    /// decision.
     pub(super) fn store_adoption(&mut self) {
         let adopted = match self.role() {
             Role::Runs => self.adopted_through(),
