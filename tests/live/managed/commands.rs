@@ -163,7 +163,10 @@ fn release_records_runs_before_it_removes_finalizers(plane: &ControlPlane, api: 
 
 fn doctor_names_missing_permissions(plane: &ControlPlane) {
     assert_has(&plane.command(1, "doctor --api=volcano"), "permissions: complete in namespace default");
-    assert_has(&plane.command(1, "doctor -A --service-account=default/other"), "patch jobs (batch)");
+    let other = "doctor -A --service-account=default/other";
+    assert_has(&plane.command(1, other), "cronjob-controller is not installed");
+    plane.ctl("create serviceaccount other");
+    assert_has(&plane.command(1, other), "patch jobs (batch)");
     let suffixed = "doctor --lease=cronjob-controller-system/cronjob-controller.cronjob-controller-system";
     assert_has(&plane.command(1, suffixed), "permissions: complete");
     assert_has(&plane.command(0, "doctor --as=editor"), "warning: cannot check the permissions");
