@@ -1,4 +1,4 @@
-//! The binary as a user meets it: exit codes, what it prints, and how it ends.
+//! The binary's exit codes, its output and its shutdown.
 
 use crate::support::process::{run, text};
 
@@ -31,7 +31,7 @@ fn bare_root(test: &str) -> Option<tempfile::TempDir> {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn zones_are_known_where_there_is_no_zone_data_and_an_unknown_one_ends_nothing_but_itself() {
+fn zones_are_known_without_zone_data_and_an_unknown_one_affects_only_its_cronjob() {
     let Some(folder) = bare_root("zones_are_known_where_there_is_no_zone_data") else { return };
     let next = |zone: &str| {
         let mut command = std::process::Command::new("chroot");
@@ -74,7 +74,7 @@ fn invalid_input_ends_with_code_2_and_the_message_of_the_controllers() {
 }
 
 #[test]
-fn a_kubeconfig_that_is_not_there_is_named_and_ends_with_code_1() {
+fn a_missing_kubeconfig_is_named_and_ends_with_code_1() {
     let output = run(&["run", "--kubeconfig", "no/such/file.yaml"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(text(&output.stderr).contains("no/such/file.yaml"), "{}", text(&output.stderr));
@@ -123,7 +123,7 @@ mod sandbox {
     }
 
     #[test]
-    fn the_sandbox_starts_jobs_of_both_apis_and_ends_when_told() {
+    fn the_sandbox_starts_jobs_of_both_apis_and_stops_on_request() {
         let mut child =
             KillOnDrop::spawn(binary().args(["sandbox", "--speed", "20000", "--seed", "1"]).stdout(Stdio::piped()));
         let mut lines = BufReader::new(child.0.stdout.take().unwrap()).lines();
@@ -139,7 +139,7 @@ mod sandbox {
 
     /// Nobody else would run it: it names no manager, and there is no built-in controller.
     #[test]
-    fn a_job_ends_in_the_sandbox_however_the_job_controller_was_asked_for() {
+    fn a_job_ends_in_the_sandbox_however_the_job_controller_was_enabled() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("job.yaml");
         let job = "{apiVersion: batch/v1, kind: Job, metadata: {name: once}, spec: {template: {spec: {restartPolicy: Never, \
@@ -158,7 +158,7 @@ mod sandbox {
     }
 
     #[test]
-    fn objects_are_taken_as_kubectl_prints_them() {
+    fn objects_are_accepted_as_kubectl_prints_them() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("got.yaml");
         let got = "{apiVersion: v1, kind: List, items: [{apiVersion: batch/v1, kind: CronJob, metadata: {name: got, resourceVersion: '77', uid: u, \
@@ -171,7 +171,7 @@ mod sandbox {
     }
 
     #[test]
-    fn a_reader_that_goes_away_costs_the_sandbox_nothing() {
+    fn a_closed_output_pipe_does_not_harm_the_sandbox() {
         let mut child =
             KillOnDrop::spawn(binary().args(["sandbox", "--speed", "20000", "--for", "1s"]).stdout(Stdio::piped()));
         drop(child.0.stdout.take());
@@ -179,7 +179,7 @@ mod sandbox {
     }
 
     #[test]
-    fn a_kubeconfig_of_somebody_else_is_never_overwritten() {
+    fn a_kubeconfig_that_the_sandbox_did_not_write_is_never_overwritten() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("config");
         let path = file.to_str().unwrap();

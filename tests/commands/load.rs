@@ -1,4 +1,5 @@
-//! The load benchmark (`benches/herd`) still works: a few CronJobs on the sandbox, no word on how fast.
+//! Runs the load benchmark (`benches/herd`) with a few CronJobs on the sandbox, and checks its reports. Speed is not
+//! checked.
 
 #[path = "../../benches/herd/main.rs"]
 pub(crate) mod bench;
@@ -12,7 +13,7 @@ fn measure(arguments: &[&str]) -> Value {
 }
 
 #[test]
-fn a_herd_is_counted_by_the_server() {
+fn the_runs_of_a_burst_are_counted_on_the_server() {
     let report = measure(&["herd", "--cronjobs=12", "--namespaces=3", "--history=2", "--pairs=1", "--every=6"]);
     let requests = &report["tables"]["requests, counted by the server"];
     // As each is due every six seconds, some may be due twice before all is quiet.
@@ -25,7 +26,7 @@ fn a_herd_is_counted_by_the_server() {
 }
 
 #[test]
-fn memory_is_asked_of_the_kernel_also_while_listing_anew() {
+fn memory_is_read_from_the_kernel_also_during_a_relist() {
     let report = measure(&["memory", "--cronjobs=20", "--history=1", "--run-history", "--length=1"]);
     for row in ["steady, MiB", "peak while listing anew, MiB"] {
         assert!(report["tables"]["idle"][row]["measured"].as_f64().unwrap() > 1.0, "{report:#}");
@@ -114,14 +115,14 @@ fn the_median_of_an_even_number_lies_in_the_middle() {
 }
 
 #[test]
-fn what_was_not_measured_does_not_hold() {
+fn a_target_that_was_not_measured_is_not_met() {
     let target = bench::target::Target::new("lag", None, bench::target::Bound::AtMost(1.0));
     assert_eq!(target.to_string(), "NOT MEASURED lag (at most 1)");
     assert!(target.json()["holds"].is_null());
 }
 
 #[test]
-fn options_without_effect_are_refused() {
+fn options_without_effect_are_rejected() {
     for wrong in [
         ["memory", "--pairs=2"],
         ["wide-job", "--server=real"],

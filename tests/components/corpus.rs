@@ -1,5 +1,5 @@
-//! The seeds of the fuzz targets, replayed with the targets' own code: what was found once stays mended, and the targets stay
-//! alive on a plain `cargo test` (`docs/development/testing.md#fuzzing`).
+//! Replays the seeds of the fuzz targets with the targets' own code, so that `cargo test` covers both the targets and
+//! the faults that they have found (`docs/development/testing.md#fuzzing`).
 
 use std::fs;
 use std::path::{Path, PathBuf};

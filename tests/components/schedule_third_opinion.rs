@@ -1,5 +1,5 @@
-//! The `cron` crate as a third opinion, on the forms where it must agree: UTC, weekdays by name, one day field a star. Elsewhere it reads
-//! schedules otherwise (`docs/adr/0001-own-schedule-engine.md`).
+//! Compares schedules with the `cron` crate, on the forms where the two must agree: UTC, weekdays by name, and a star
+//! in one day field. It reads other forms differently (`docs/adr/0001-own-schedule-engine.md`).
 
 use std::str::FromStr;
 

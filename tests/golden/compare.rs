@@ -1,4 +1,4 @@
-//! What a sync did, in the words of the vectors, and how two such accounts are compared.
+//! The effects of a reconcile in the format of the vectors, and their comparison.
 
 use cronjob_controller::model::EventContent;
 use serde::Deserialize;

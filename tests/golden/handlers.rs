@@ -1,4 +1,4 @@
-//! The handler vectors: what each peer's watch handlers put into the queue, against ours.
+//! The handler vectors: what the watch handlers of each upstream controller enqueue, compared with ours.
 
 use std::collections::BTreeMap;
 

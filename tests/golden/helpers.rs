@@ -1,5 +1,5 @@
-//! The helper vectors: schedule arithmetic around one CronJob. As for the sync vectors, the record must be what the written-out
-//! [arithmetic](crate::peers) says with no rule on, and ours what it says with all of them.
+//! The helper vectors: schedule arithmetic for one CronJob. The recording must match the [reference
+//! arithmetic](crate::peers) with no rule on, and our result must match it with all rules on.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Recorded answers of the real controllers and of the real schedule library, put to the same code that runs in production.
-//! What the files hold: `README.md` beside them.
+//! Compares the production code with recorded results of the upstream controllers and their schedule library.
+//! `README.md` beside this file describes the recordings.
 
 #![allow(clippy::unwrap_used, reason = "a vector that cannot be read has failed")]
 

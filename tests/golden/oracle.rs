@@ -1,6 +1,6 @@
-//! A sync of the peers, written straight down after their specification, with each of our rules on or off. With none on it must
-//! give what was recorded; with all on it is what our machine is compared with. Whether a rule touches a vector follows from
-//! the vector's inputs alone: it does if switching it changes what happens here.
+//! A reference implementation of the upstream sync, in which each of our rules can be turned on. With none on, it must
+//! reproduce the recordings. With all on, our reconcile must match it. A rule affects a vector if turning it on changes
+//! the result here.
 
 mod start;
 mod upkeep;

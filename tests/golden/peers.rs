@@ -1,5 +1,5 @@
-//! The peers' schedule arithmetic written out, with each of our rules on or off: what recorded answers are compared with
-//! where a rule makes us answer otherwise. It shares only parsing and `next` with production (they have vectors of their own).
+//! A reference implementation of the upstream schedule arithmetic, in which each of our rules can be turned on. It
+//! shares only parsing and `next` with production, and those have vectors of their own.
 
 use std::collections::BTreeSet;
 

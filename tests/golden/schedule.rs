@@ -103,7 +103,7 @@ fn next_agrees_on_the_special_cases() {
 }
 
 #[test]
-fn next_answers_none_where_go_never_returns() {
+fn next_returns_none_where_go_never_returns() {
     check_all("schedule-next-hang", 103, 0);
 }
 

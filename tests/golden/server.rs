@@ -1,4 +1,4 @@
-//! A tiny API server as the vectors describe it: its Jobs, its faults, and a record of what was asked of it.
+//! A minimal API server as a vector describes it: its Jobs, its faults, and a log of its requests.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,8 @@
-//! The sync vectors: what a sync of each peer did, against a step of ours.
+//! The sync vectors: what a sync of each upstream controller did, compared with our reconcile.
 //!
-//! Three accounts of each vector are compared. What was recorded must be what the [`crate::oracle`] says with no rule on, which shows that
-//! the oracle is the peers. What our machine does must be what the oracle says with all rules on. Where these two are the same
-//! no rule touches the vector, and ours agrees with the record in every field; where they differ, some rule does, and every field is
-//! still compared, with what the rules demand.
+//! The recording must match the [`crate::oracle`] with no rule on, which shows that the oracle is faithful. Our
+//! reconcile must match the oracle with all rules on. Every field is compared: with the recording if no rule affects
+//! the vector, and otherwise with what the rules require.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -288,11 +287,11 @@ fn check_file(name: &str, total: usize, outdated: usize, flavor: Flavor) {
 }
 
 #[test]
-fn kubernetes_steps_agree_on_every_vector() {
+fn kubernetes_reconciles_agree_on_every_vector() {
     check_file("k8s-sync", 2_260, 2, Flavor::Kubernetes);
 }
 
 #[test]
-fn volcano_steps_agree_on_every_vector() {
+fn volcano_reconciles_agree_on_every_vector() {
     check_file("volcano-sync", 1_480, 0, Flavor::Volcano);
 }

@@ -1,4 +1,4 @@
-//! The real control plane itself: it starts, says which release it is, lets its controllers work, and leaves nothing behind.
+//! The test control plane starts, reports its version, runs its controllers, and leaves nothing behind.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! What the caches and actors of a controller hold, and the most they ever hold while lists are made anew: counted by the allocator,
-//! so a size and no timing.
+//! The bytes that the caches and actors of a controller hold, and their peak during a relist, as the allocator counts
+//! them.
 
 use std::convert::Infallible;
 use std::sync::Arc;

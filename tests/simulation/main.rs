@@ -127,7 +127,7 @@ fn job_facts(value: &Value) -> String {
 }
 
 #[test]
-fn no_seed_makes_them_lose_or_double_a_run() {
+fn no_seed_loses_or_repeats_a_run() {
     seeds::run_as_wished::<CronJobs>();
 }
 

@@ -1,4 +1,4 @@
-//! The CronJobs and Jobs that users make, as they send them.
+//! The CronJobs and Jobs that users create.
 
 use serde_json::{Value, json};
 

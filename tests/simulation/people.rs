@@ -1,4 +1,4 @@
-//! The users of a cluster: the CronJobs they make, and what they do to them afterwards.
+//! The users of a cluster: the CronJobs that they create, and what they do to them afterwards.
 
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
-//! Ends processes and removes their folder when a test is over, however it ends: returned, panicked, or killed.
+//! Kills processes and removes their folder when a test returns, panics or is killed.
 //!
-//! A shell reads pids and folders from a pipe whose other end only this process holds. The pipe closes when the guardian is
-//! dropped or when the test process is gone; then the shell kills and removes what it was told.
+//! A shell reads pids and folders from a pipe whose other end only this process holds. The pipe closes when the
+//! guardian is dropped or the process exits, and the shell then cleans up.
 
 use std::io::Write;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Asking a port on loopback, plain or over TLS without looking at its certificate.
+//! Sends a request to a port on loopback, in plain HTTP or over TLS without verifying the certificate.
 
 use std::sync::Arc;
 

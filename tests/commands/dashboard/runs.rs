@@ -78,7 +78,7 @@ async fn logs_need_the_token_and_belong_to_the_cronjob() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_manual_run_is_told_from_a_scheduled_one_of_the_same_time() {
+async fn a_manual_run_is_distinguished_from_a_scheduled_one_of_the_same_time() {
     let cluster = Cluster::start().await;
     let (name, jobs) = (cluster.add_export().await, resources::find("batch", "v1", "jobs").unwrap());
     let scheduled = cluster.sandbox.get(jobs, "shop", &name).unwrap();

@@ -31,8 +31,8 @@ pub(crate) const ALL: [&str; 11] = [
 ];
 
 #[test]
-fn the_chart_passes_lint_without_a_word() {
-    let Some(helm) = find("the_chart_passes_lint_without_a_word", "helm") else { return };
+fn the_chart_passes_helm_lint_without_a_warning() {
+    let Some(helm) = find("the_chart_passes_helm_lint_without_a_warning", "helm") else { return };
     for values in [&[][..], &ALL[..]] {
         let sets: Vec<String> = values.iter().map(|value| format!("--set-json={value}")).collect();
         let mut arguments = vec!["lint", "--strict", CHART];
@@ -65,8 +65,10 @@ pub(crate) fn assert_equal(chart: &BTreeMap<String, Value>, kustomize: &BTreeMap
 }
 
 #[test]
-fn the_chart_makes_what_install_yaml_holds() {
-    let Some(chart) = charted("the_chart_makes_what_install_yaml_holds", "cronjob-controller", &[]) else { return };
+fn the_chart_renders_the_objects_of_install_yaml() {
+    let Some(chart) = charted("the_chart_renders_the_objects_of_install_yaml", "cronjob-controller", &[]) else {
+        return;
+    };
     let installed = installed();
     // Helm's users make the namespace with `--create-namespace`.
     let without_namespace = installed.iter().filter(|object| object["kind"] != "Namespace");
@@ -74,8 +76,8 @@ fn the_chart_makes_what_install_yaml_holds() {
 }
 
 #[test]
-fn the_chart_makes_what_the_optional_components_hold() {
-    let test = "the_chart_makes_what_the_optional_components_hold";
+fn the_chart_renders_the_objects_of_the_optional_components() {
+    let test = "the_chart_renders_the_objects_of_the_optional_components";
     let values = [
         "adoptionPolicy.create=true",
         "rbac.calendars=true",
@@ -93,8 +95,8 @@ fn the_chart_makes_what_the_optional_components_hold() {
 }
 
 #[test]
-fn a_budget_needs_two_replicas() {
-    let test = "a_budget_needs_two_replicas";
+fn a_pod_disruption_budget_needs_two_replicas() {
+    let test = "a_pod_disruption_budget_needs_two_replicas";
     for (replicas, expected) in [(0, false), (1, false), (2, true), (3, true)] {
         let Some(objects) = charted(test, "cronjob-controller", &[&format!("replicaCount={replicas}")]) else { return };
         let budget = names(&objects).contains("PodDisruptionBudget/cronjob-controller");
@@ -135,8 +137,8 @@ fn a_change_of_the_configuration_restarts_the_pods_and_leaves_the_old_ones_their
 }
 
 #[test]
-fn the_program_takes_the_configuration_and_the_flags_of_the_chart() {
-    let test = "the_program_takes_the_configuration_and_the_flags_of_the_chart";
+fn the_binary_accepts_the_configuration_and_the_flags_of_the_chart() {
+    let test = "the_binary_accepts_the_configuration_and_the_flags_of_the_chart";
     let port = "metrics.port=9443";
     let (Some(plain), Some(all)) =
         (charted(test, "cronjob-controller", &[]), charted(test, "cronjob-controller", &[&ALL[..], &[port]].concat()))
@@ -183,8 +185,8 @@ fn another_release_has_names_of_its_own() {
 }
 
 #[test]
-fn rights_can_be_left_out() {
-    let test = "rights_can_be_left_out";
+fn rbac_objects_can_be_left_out() {
+    let test = "rbac_objects_can_be_left_out";
     for (value, group) in [("rbac.volcano=false", "batch.volcano.sh"), ("rbac.kubernetes=false", "batch")] {
         let Some(objects) = charted(test, "cronjob-controller", &[value]) else { return };
         assert!(rights(&objects).iter().all(|right| right.1 != group), "{value}");
@@ -194,8 +196,8 @@ fn rights_can_be_left_out() {
 }
 
 #[test]
-fn values_that_make_no_sense_are_refused() {
-    let Some(helm) = find("values_that_make_no_sense_are_refused", "helm") else { return };
+fn invalid_values_are_rejected() {
+    let Some(helm) = find("invalid_values_are_rejected", "helm") else { return };
     for (value, complaint) in [
         (r#"replicaCount="two""#, "/replicaCount"),
         (r#"namespaces=["a,b"]"#, "/namespaces/0"),
@@ -243,8 +245,8 @@ fn the_schema_of_the_chart_knows_each_value() {
 }
 
 #[test]
-fn what_the_pod_mounts_is_there() {
-    let Some(objects) = charted("what_the_pod_mounts_is_there", "cronjob-controller", &ALL) else { return };
+fn everything_that_the_pod_mounts_exists() {
+    let Some(objects) = charted("everything_that_the_pod_mounts_exists", "cronjob-controller", &ALL) else { return };
     let pod = &template(&objects)["spec"];
     let names = |list: &Value| -> BTreeSet<String> {
         list.as_array().unwrap().iter().map(|item| text(&item["name"]).to_owned()).collect()

@@ -13,11 +13,11 @@ const RELEASE: &str = "cronjob-controller";
 const NAMESPACES: &str = r#"namespaces=["shop","123"]"#;
 
 #[test]
-fn the_preset_makes_what_the_rendered_file_holds() {
+fn the_preset_renders_the_objects_of_its_manifest() {
     let preset = &parse(&read(&format!("{CHART}/values-managed.yaml")))[0];
     let values: Vec<String> = preset.as_object().unwrap().iter().map(|(key, value)| format!("{key}={value}")).collect();
     let values: Vec<&str> = values.iter().map(String::as_str).collect();
-    let Some(chart) = charted("the_preset_makes_what_the_rendered_file_holds", RELEASE, &values) else { return };
+    let Some(chart) = charted("the_preset_renders_the_objects_of_its_manifest", RELEASE, &values) else { return };
     let file = parse(&read("deploy/install-managed.yaml"));
     assert_equal(&comparables(&chart), &comparables(file.iter().filter(|object| object["kind"] != "Namespace")));
     takes_its_flags(&chart);

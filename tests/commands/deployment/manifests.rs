@@ -32,8 +32,8 @@ const COMPONENTS: [&str; 12] = [
 ];
 
 #[test]
-fn what_is_made_of_other_files_is_up_to_date() {
-    let Some(kubectl) = find("what_is_made_of_other_files_is_up_to_date", "kubectl") else { return };
+fn generated_files_are_up_to_date() {
+    let Some(kubectl) = find("generated_files_are_up_to_date", "kubectl") else { return };
     let output = Command::new(root().join("deploy/render")).arg("--check").env("KUBECTL", kubectl).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
@@ -116,8 +116,8 @@ fn namespaces(value: &Value, into: &mut BTreeSet<String>) {
 }
 
 #[test]
-fn an_overlay_in_another_namespace_takes_everything_with_it() {
-    let test = "an_overlay_in_another_namespace_takes_everything_with_it";
+fn an_overlay_moves_every_object_to_its_namespace() {
+    let test = "an_overlay_moves_every_object_to_its_namespace";
     for (below, components) in [
         ("base", &COMPONENTS[..]),
         ("overlays/default", &[]),

@@ -1,5 +1,5 @@
-//! What is deployed: the manifests against themselves, against the chart, against the code and against a real API server; alerts,
-//! dashboard and the tables of docs/reference/names.md against what the binary says.
+//! Checks the manifests for consistency, and against the chart, the code and a real API server. Checks the alerts, the
+//! dashboard and the tables of docs/reference/names.md against the binary's metrics.
 
 mod chart;
 mod container;

@@ -1,4 +1,4 @@
-//! Alerts and dashboard name only metrics that the binary exports, and the rules do what they say.
+//! Alerts and dashboard name only metrics that the binary exports, and the alert rules pass their unit tests.
 
 use std::collections::BTreeSet;
 use std::path::Path;

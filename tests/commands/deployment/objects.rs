@@ -1,4 +1,4 @@
-//! Reading and rendering manifests, and looking inside.
+//! Reads and renders manifests, and finds objects and fields in them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -33,8 +33,8 @@ fn writes(objects: &[Value]) -> Vec<String> {
 }
 
 #[test]
-fn the_preset_makes_what_kustomize_makes_and_no_hook() {
-    let test = "the_preset_makes_what_kustomize_makes_and_no_hook";
+fn the_preset_renders_the_same_as_kustomize_and_no_hook() {
+    let test = "the_preset_renders_the_same_as_kustomize_and_no_hook";
     for (values, overlay) in [(&[][..], "observe"), (&["rbac.volcanoHistory=true"], "observe-volcano")] {
         let overlay = kustomized(test, &format!("deploy/kustomize/overlays/{overlay}"));
         let (Some(chart), Some(overlay)) = (charted_preset(test, values), overlay) else { return };

@@ -1,5 +1,5 @@
-//! The manifests on a real API server: each object is created without a warning, twice the same changes nothing, the pods pass the
-//! restricted profile, and the service account may do what it needs.
+//! The manifests on a real API server: each object is created without a warning, a second apply changes nothing, the
+//! Pods pass the restricted profile, and the service account has the permissions that it needs.
 
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -67,8 +67,8 @@ fn all_end_with(lines: &[String], count: usize, end: &str) {
 }
 
 #[tokio::test]
-async fn install_yaml_on_a_real_server() {
-    let Some(plane) = plane("install_yaml_on_a_real_server").await else { return };
+async fn a_real_server_accepts_install_yaml() {
+    let Some(plane) = plane("a_real_server_accepts_install_yaml").await else { return };
     is_created_without_a_warning_and_twice_is_once(&plane);
     the_pod_is_admitted_under_the_restricted_profile(&plane);
     the_service_account_may_do_what_its_roles_say_and_no_more(&plane);
@@ -77,8 +77,8 @@ async fn install_yaml_on_a_real_server() {
 }
 
 #[tokio::test]
-async fn everything_else_on_a_real_server() {
-    let test = "everything_else_on_a_real_server";
+async fn a_real_server_accepts_the_other_manifests() {
+    let test = "a_real_server_accepts_the_other_manifests";
     let Some(plane) = plane(test).await else { return };
     is_applied_by_the_server_and_twice_is_once(&plane);
     chart_overlays_and_components_are_accepted(test, &plane);

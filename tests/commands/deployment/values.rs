@@ -1,4 +1,4 @@
-//! Values of the chart that more than one object must follow, or that are refused because some object would not.
+//! Values of the chart that more than one object must follow, or that are rejected because some object would not.
 
 use serde_json::{Value, json};
 
@@ -42,8 +42,9 @@ fn role_and_binding_follow_the_lease() {
 }
 
 #[test]
-fn what_other_objects_would_not_follow_is_refused_with_the_way_that_works() {
-    let Some(helm) = find("what_other_objects_would_not_follow_is_refused_with_the_way_that_works", "helm") else {
+fn a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative() {
+    let Some(helm) = find("a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative", "helm")
+    else {
         return;
     };
     let flags = [
@@ -101,8 +102,8 @@ fn what_other_objects_would_not_follow_is_refused_with_the_way_that_works() {
 }
 
 #[test]
-fn flags_that_only_begin_like_those_are_taken() {
-    let test = "flags_that_only_begin_like_those_are_taken";
+fn flags_that_only_begin_like_a_reserved_one_are_accepted() {
+    let test = "flags_that_only_begin_like_a_reserved_one_are_accepted";
     let value = r#"extraArgs=["--leader-elect-lease-duration=30s","--controllers=*"]"#;
     let Some(objects) = made(test, &[value]) else { return };
     takes_its_flags(&objects);
@@ -122,8 +123,8 @@ fn recreation_has_no_rolling_update() {
 }
 
 #[test]
-fn who_names_a_certificate_authority_has_the_certificate_verified() {
-    let test = "who_names_a_certificate_authority_has_the_certificate_verified";
+fn naming_a_certificate_authority_turns_verification_on() {
+    let test = "naming_a_certificate_authority_turns_verification_on";
     let verified = r#"metrics.serviceMonitor={"create":true,"tlsConfig":{"serverName":"cc"}}"#;
     for (values, expected) in [
         (verified, json!({"serverName": "cc"})),
@@ -181,8 +182,8 @@ fn no_old_replica_sets_is_not_the_clusters_default() {
 
 /// Kustomize and Flux refuse a key that stands twice, and so does what reads the objects here.
 #[test]
-fn a_label_given_twice_stands_once_and_the_selectors_still_find_the_pods() {
-    let test = "a_label_given_twice_stands_once_and_the_selectors_still_find_the_pods";
+fn a_label_given_twice_is_rendered_once_and_the_selectors_still_find_the_pods() {
+    let test = "a_label_given_twice_is_rendered_once_and_the_selectors_still_find_the_pods";
     const PART_OF: &str = "app.kubernetes.io/part-of";
     let values = [
         r#"commonLabels={"app.kubernetes.io/part-of":"platform","app.kubernetes.io/instance":"mine"}"#,
@@ -200,15 +201,15 @@ fn a_label_given_twice_stands_once_and_the_selectors_still_find_the_pods() {
 }
 
 #[test]
-fn what_parent_charts_set_changes_nothing() {
-    let test = "what_parent_charts_set_changes_nothing";
+fn values_of_parent_charts_change_nothing() {
+    let test = "values_of_parent_charts_change_nothing";
     let Some(plain) = made(test, &[]) else { return };
     assert_eq!(made(test, &["enabled=true", r#"global={"team":"batch"}"#]), Some(plain));
 }
 
 #[test]
-fn a_token_from_a_secret_takes_the_place_of_the_one_in_a_file() {
-    let test = "a_token_from_a_secret_takes_the_place_of_the_one_in_a_file";
+fn a_token_from_a_secret_replaces_the_one_in_a_file() {
+    let test = "a_token_from_a_secret_replaces_the_one_in_a_file";
     let secret = json!({"credentials": {"name": "scrape", "key": "token"}});
     let value = format!("metrics.serviceMonitor.authorization={secret}");
     let Some(objects) = made(test, &["metrics.serviceMonitor.create=true", &value]) else { return };
@@ -217,8 +218,8 @@ fn a_token_from_a_secret_takes_the_place_of_the_one_in_a_file() {
 }
 
 #[test]
-fn without_its_rights_a_controller_is_off() {
-    let test = "without_its_rights_a_controller_is_off";
+fn without_its_permissions_a_controller_is_off() {
+    let test = "without_its_permissions_a_controller_is_off";
     let mine = r#"extraArgs=["--controllers=volcano-cronjob"]"#;
     let file = r#"config={"controllers":{"enabled":["volcano-cronjob"]}}"#;
     let variable = r#"extraEnv=[{"name":"CRONJOB_CONTROLLERS","value":"x"},{"name":"CRONJOB_CONTROLLER_CONTROLLERS","value":"*"}]"#;
@@ -237,8 +238,8 @@ fn without_its_rights_a_controller_is_off() {
 }
 
 #[test]
-fn with_the_rights_on_pods_the_job_controller_is_on() {
-    let test = "with_the_rights_on_pods_the_job_controller_is_on";
+fn with_the_permissions_on_pods_the_job_controller_is_on() {
+    let test = "with_the_permissions_on_pods_the_job_controller_is_on";
     let on = "--controllers=*,kubernetes-job,kubernetes-ttl-after-finished";
     let without_volcano = "--controllers=*,-volcano-cronjob,kubernetes-job,kubernetes-ttl-after-finished";
     let mine = r#"extraArgs=["--controllers=kubernetes-job"]"#;

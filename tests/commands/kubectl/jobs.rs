@@ -1,4 +1,4 @@
-//! Jobs: started by hand, run by the stand-in, waited for, read.
+//! kubectl creates Jobs, waits until the stand-in has run them, and reads their logs.
 
 use super::harness::{Cluster, table};
 use super::{CRONJOB, JOB};

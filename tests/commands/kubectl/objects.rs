@@ -104,7 +104,7 @@ count: 1
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn discovery_lists_every_kind_and_the_server_tells_its_version() {
+async fn discovery_lists_every_kind_and_the_server_reports_its_version() {
     let Some(cluster) = Cluster::start().await else { return };
     let text = cluster.kubectl(&["api-resources"]).await.good();
     for row in [

@@ -1,4 +1,4 @@
-//! Writing: create, apply, patch, label, delete, and what the server refuses.
+//! Writing: create, apply, patch, label, delete, and what the server rejects.
 
 use super::harness::{Cluster, Said};
 use super::{CRONJOB, VOLCANO_CRONJOB};
@@ -51,7 +51,7 @@ async fn a_list_is_created_and_applied_item_by_item() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_kind_of_patch_does_its_own() {
+async fn each_type_of_patch_is_applied() {
     let Some(cluster) = Cluster::start().await else { return };
     apply(&cluster, CRONJOB).await;
     let patch = |kind: &'static str, text: &'static str| {
@@ -76,7 +76,7 @@ async fn each_kind_of_patch_does_its_own() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn labels_and_annotations_come_and_go_without_a_new_generation() {
+async fn labels_and_annotations_change_without_a_new_generation() {
     let Some(cluster) = Cluster::start().await else { return };
     apply(&cluster, CRONJOB).await;
     let label = cluster.kubectl(&["label", "cj", "etl", "tier=gold"]).await.good();
@@ -128,7 +128,7 @@ async fn create(cluster: &Cluster, text: &str) -> Said {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn invalid_objects_are_refused_with_upstreams_messages() {
+async fn invalid_objects_are_rejected_with_upstreams_messages() {
     let Some(cluster) = Cluster::start().await else { return };
     let bad = create(&cluster, &CRONJOB.replace("30 2 * * *", "61 * * * *")).await.bad();
     assert_eq!(
@@ -187,7 +187,7 @@ async fn a_dry_run_on_the_server_validates_and_stores_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn server_side_apply_is_refused_and_says_so() {
+async fn server_side_apply_is_rejected_with_a_reason() {
     let Some(cluster) = Cluster::start().await else { return };
     let bad = cluster.kubectl_with(CRONJOB, &["apply", "--server-side", "-f", "-"]).await.bad();
     assert!(bad.contains("Server-side apply not available on the server"), "{bad}");

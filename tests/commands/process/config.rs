@@ -1,5 +1,4 @@
-//! The command `config` and the files in `config/`. With `UPDATE_DOCS=1` in the environment, what is
-//! generated is written anew.
+//! The command `config` and the files in `config/`. `UPDATE_DOCS=1` rewrites the generated files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -36,7 +35,7 @@ fn the_committed_files_are_those_of_the_binary_and_every_configuration_is_valid(
 }
 
 #[test]
-fn every_fault_of_a_file_is_told_and_ends_with_code_2() {
+fn every_error_in_a_file_is_reported_and_ends_with_code_2() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("config.yaml");
     let body = "apiVersion: cronjob-controller.config/v1alpha1\nkind: ControllerConfiguration\n\
@@ -61,7 +60,7 @@ fn every_fault_of_a_file_is_told_and_ends_with_code_2() {
 }
 
 #[test]
-fn a_file_that_is_not_there_ends_with_code_1() {
+fn a_missing_file_ends_with_code_1() {
     for command in [&["config", "validate", "no/such/file.yaml"][..], &["run", "--config", "no/such/file.yaml"]] {
         let output = run(command);
         assert_eq!(output.status.code(), Some(1));

@@ -1,4 +1,4 @@
-//! Who reads the metrics port where the real API server decides.
+//! Access to the metrics port, authorized by a real API server.
 
 use serde_json::json;
 
@@ -82,8 +82,8 @@ fn head(page: &str, component: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusals_and_pages_read_like_those_of_the_built_in_controller_manager() {
-    let name = "refusals_and_pages_read_like_those_of_the_built_in_controller_manager";
+async fn rejections_and_pages_read_like_those_of_the_built_in_controller_manager() {
+    let name = "rejections_and_pages_read_like_those_of_the_built_in_controller_manager";
     let Some(mut plane) = ControlPlane::start(name, Options::default()).await else { return };
     let [theirs] = free_ports();
     let port = format!("--secure-port={theirs}");

@@ -1,4 +1,4 @@
-//! Precedence as `/flagz` of a running process tells it.
+//! The precedence of flags, variables and the file, as `/flagz` of a running process shows it.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use crate::support::process::{Running, api_server, binary};
 use crate::support::web::get_plain;
 
 #[tokio::test]
-async fn flagz_tells_which_layer_set_each_flag() {
+async fn flagz_shows_which_layer_set_each_flag() {
     let folder = tempfile::tempdir().unwrap();
     let (_server, kubeconfig) = api_server(folder.path(), &[]);
     let file = folder.path().join("config.yaml");

@@ -1,4 +1,4 @@
-//! The process from outside: how it is configured, and what its ports show to whom.
+//! The controller as a process: its configuration, and what its ports serve to which client.
 
 mod config;
 mod controlplane;

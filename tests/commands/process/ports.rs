@@ -1,4 +1,4 @@
-//! The secure port over real sockets, with a stand-in for the API server's word.
+//! The secure port over real sockets, with a mock of the API server's token and access reviews.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ impl Reviewer for Book {
 }
 
 #[tokio::test]
-async fn a_port_with_its_own_certificate_answers_over_tls_whom_it_may() {
+async fn a_port_with_its_own_certificate_serves_authorized_clients_over_tls() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let metrics = Registry::new().register(PortMetrics::register);
@@ -59,7 +59,7 @@ async fn a_port_with_its_own_certificate_answers_over_tls_whom_it_may() {
 }
 
 #[tokio::test]
-async fn a_certificate_that_cannot_be_used_keeps_no_controller_from_its_work() {
+async fn an_unusable_certificate_stops_no_controller() {
     let folder = tempfile::tempdir().unwrap();
     let (_server, kubeconfig) = api_server(folder.path(), &[]);
     let mut running = Running::start(

@@ -48,8 +48,8 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_created_right_after_a_restore_runs_though_the_server_has_reached_its_old_versions_again() {
-    let name = "what_is_created_right_after_a_restore_runs_though_the_server_has_reached_its_old_versions_again";
+async fn a_cronjob_created_right_after_a_restore_runs_although_resource_versions_repeat() {
+    let name = "a_cronjob_created_right_after_a_restore_runs_although_resource_versions_repeat";
     let Some(mut plane) = ControlPlane::start(name, Options::without_accounts()).await else { return };
     let client = plane.client().await;
     let mut running = Running::start(

@@ -130,7 +130,7 @@ async fn get(client: &Client) -> Result<u16, kube::Error> {
 }
 
 #[tokio::test]
-async fn plain_http_needs_no_certificates_and_says_who_we_are() {
+async fn plain_http_needs_no_certificates_and_sends_the_user_agent() {
     let server = Server::plain(200).await;
     let mut config = server.config("http");
     config.auth_info = AuthInfo { token: Some("secret".to_owned().into()), ..AuthInfo::default() };
@@ -144,7 +144,7 @@ async fn plain_http_needs_no_certificates_and_says_who_we_are() {
 }
 
 #[tokio::test]
-async fn no_layer_repeats_a_refused_request() {
+async fn no_layer_repeats_a_rejected_request() {
     for code in [429, 500, 503, 504] {
         let server = Server::plain(code).await;
         let clients = clients(server.config("http"), Protocol::Http2, Timing::default()).unwrap();
@@ -154,7 +154,7 @@ async fn no_layer_repeats_a_refused_request() {
 }
 
 #[tokio::test]
-async fn without_a_ca_and_with_verification_off_tls_works_and_speaks_http2_on_one_connection() {
+async fn without_a_ca_and_with_verification_off_tls_uses_http2_on_one_connection() {
     let server = Server::tls().await;
     let mut config = server.config("https");
     config.accept_invalid_certs = true;

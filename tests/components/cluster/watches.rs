@@ -1,4 +1,4 @@
-//! Reflectors over the sandbox, with what goes wrong with watches.
+//! Reflectors on the sandbox, with faults in their watches.
 
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ async fn a_paged_list_shows_every_object_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_happens_while_a_watch_is_cut_is_heard_afterwards_in_order() {
+async fn changes_during_a_cut_watch_arrive_afterwards_in_order() {
     let world = World::new(1);
     world.create("a").await;
     let watcher = Watcher::start(&world, |_| {});
@@ -73,7 +73,7 @@ async fn what_happens_while_a_watch_is_cut_is_heard_afterwards_in_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_410_what_vanished_is_heard_and_a_pair_that_came_and_went_is_not() {
+async fn a_relist_after_410_reports_deletions_but_no_object_that_existed_only_in_the_gap() {
     let world = World::new(1);
     for name in ["kept", "lost", "reborn"] {
         world.create(name).await;
@@ -97,7 +97,7 @@ async fn after_410_what_vanished_is_heard_and_a_pair_that_came_and_went_is_not()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_that_answers_410_after_each_list_is_tried_less_and_less() {
+async fn a_watch_that_returns_410_after_each_list_is_retried_with_backoff() {
     let world = World::new(1);
     world.sandbox.faults().install(watch_fault(Action::ExpireWatch));
     let watcher = Watcher::start(&world, |options| options.streamed_lists = false);
@@ -108,7 +108,7 @@ async fn a_watch_that_answers_410_after_each_list_is_tried_less_and_less() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stalled_watch_is_found_out_and_nothing_is_missed() {
+async fn a_stalled_watch_is_detected_and_nothing_is_missed() {
     let world = World::new(1);
     let watcher = Watcher::start(&world, |options| options.streamed_lists = false);
     watcher.heard().await;
@@ -183,7 +183,7 @@ fn fault(rng: &mut StdRng) -> Fault {
 }
 
 #[tokio::test(start_paused = true)]
-async fn whatever_happens_to_the_watches_the_cache_ends_up_as_the_server() {
+async fn under_any_watch_faults_the_cache_converges_to_the_server() {
     for seed in 0..30 {
         let world = World::new(seed);
         let mut rng = StdRng::seed_from_u64(seed);

@@ -1,4 +1,4 @@
-//! The API client and the event recorder over the sandbox, with what goes wrong with writes.
+//! The API client and the event recorder on the sandbox, with faults in their writes.
 
 use std::time::Duration;
 
@@ -83,7 +83,7 @@ async fn events_are_found_by_their_object_and_repetitions_are_counted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_due_instant_is_spoken_of_once_also_by_the_next_process() {
+async fn a_scheduled_time_gets_one_event_even_across_a_restart() {
     let world = World::new(1);
     for _ in 0..2 {
         let recording = Recording::start(&world);
@@ -96,7 +96,7 @@ async fn a_due_instant_is_spoken_of_once_also_by_the_next_process() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_event_whose_answer_is_lost_is_one_event() {
+async fn an_event_whose_response_is_lost_is_one_event() {
     let world = World::new(1);
     world.sandbox.faults().install(Fault::lost_answer().on(Verb::Create).resource("", "events").times(1));
     let recording = Recording::start(&world);
@@ -108,7 +108,7 @@ async fn an_event_whose_answer_is_lost_is_one_event() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn shutdown_writes_what_was_said_last() {
+async fn shutdown_writes_the_last_events() {
     let world = World::new(1);
     let recording = Recording::start(&world);
     for i in 0..9 {
@@ -119,7 +119,7 @@ async fn shutdown_writes_what_was_said_last() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_creation_refused_for_load_is_made_after_the_wait() {
+async fn a_throttled_create_is_retried_after_the_wait() {
     let world = World::new(1);
     let busy = Fault::refuse(429, Some(3)).on(Verb::Create).resource("batch", "cronjobs").times(2);
     world.sandbox.faults().install(busy);
@@ -129,7 +129,7 @@ async fn a_creation_refused_for_load_is_made_after_the_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_creation_whose_answer_is_lost_is_ambiguous_and_not_repeated() {
+async fn a_create_whose_response_is_lost_is_ambiguous_and_not_repeated() {
     let world = World::new(1);
     world.create("template").await;
     let mut object = world.send("GET", &format!("{CRONJOBS}/template"), &Value::Null).await.unwrap();

@@ -1,5 +1,5 @@
-//! Whatever the objects hold and whatever the server answers: a step ends, within a bounded number of calls, without a panic, and
-//! keeps its promises.
+//! For any objects and responses, a reconcile ends within a bounded number of requests, does not panic, and keeps its
+//! invariants.
 
 use std::sync::Arc;
 
@@ -141,7 +141,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4_000))]
 
     #[test]
-    fn a_step_keeps_its_promises_on_any_input(
+    fn a_reconcile_keeps_its_invariants_on_any_input(
         (flavor, jobs) in prop::sample::select(&[Flavor::Kubernetes, Flavor::Volcano][..])
             .prop_flat_map(|flavor| (Just(flavor), prop::collection::vec(a_job(flavor), 0..6))),
         cronjob in a_cronjob(),

@@ -1,7 +1,9 @@
-//! Steps cut at every request: the process dies before or after a request reaches the server, or a step is dropped there, or goes on though
-//! the answer was lost; and the next process begins with views of Job and Pods that are as old as may be. The server asserts that
-//! no uid is counted twice, or with its finalizer unless that finishes the Job, and takes only statuses that the real one would take. In the end the Job has ended,
-//! every Pod that ended is counted, and no finalizer is left.
+//! Interrupts Job reconciles at every request: the process crashes before or after the request arrives, the reconcile
+//! is cancelled, or the response is lost. The next process starts with arbitrarily stale caches of Job and Pods.
+//!
+//! The server asserts that no uid is counted twice, or while it has its finalizer unless that finishes the Job. It
+//! accepts only statuses that a real API server would accept. In the end the Job has finished, every Pod that ended is
+//! counted, and no finalizer is left.
 
 use std::collections::BTreeMap;
 
@@ -212,14 +214,14 @@ fn play(scenario: &Scenario, cut: Option<Cut>) -> usize {
 }
 
 #[test]
-fn without_a_cut_every_pod_is_counted_and_freed() {
+fn without_an_interruption_every_pod_is_counted_and_loses_its_finalizer() {
     for scenario in scenarios() {
         assert!(play(&scenario, None) > 4, "{}", scenario.name);
     }
 }
 
 #[test]
-fn any_single_cut_heals_whatever_the_next_process_sees() {
+fn recovers_from_any_single_interruption_with_any_cache() {
     for scenario in scenarios() {
         let length = play(&scenario, None);
         for (at, fate) in (0..length).flat_map(|at| FATES.map(|fate| (at, fate))) {
@@ -268,7 +270,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_500))]
 
     #[test]
-    fn any_number_of_cuts_under_lagging_caches_heals(
+    fn recovers_from_any_number_of_interruptions_with_lagging_caches(
         scenario in prop::sample::select(scenarios().into_iter().map(|one| one.name).collect::<Vec<_>>()),
         moves in moves(),
         fates in fates(),

@@ -1,5 +1,5 @@
-//! What a step asks the server for, since its caches may lack what was done: by the leader before it, or by a request of its own that
-//! got no answer.
+//! What a reconcile reads from the API server because its caches may lack a write: one of the previous leader, or its
+//! own request that got no response.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::jobs::server::{Server, failure};
 use crate::jobs::world::{Fate, World};
 
 #[test]
-fn who_takes_over_completes_no_job_whose_pods_it_may_not_see() {
+fn a_new_leader_completes_no_job_whose_pods_its_cache_may_lack() {
     let mut queue = started(job(2, None));
     queue.status.succeeded = 1;
     let mut world = World::restarted(queue, Vec::new());
@@ -22,7 +22,7 @@ fn who_takes_over_completes_no_job_whose_pods_it_may_not_see() {
 }
 
 #[test]
-fn who_takes_over_asks_for_a_job_that_its_caches_show_untouched() {
+fn a_new_leader_reads_a_job_that_its_caches_show_untouched() {
     let mut world = World::restarted(job(1, Some(1)), Vec::new());
     assert_eq!(world.step().number("create"), 1);
     world.restart(999, 999);
@@ -36,7 +36,7 @@ fn who_takes_over_asks_for_a_job_that_its_caches_show_untouched() {
 }
 
 #[test]
-fn who_takes_over_suspends_and_resumes_no_job_whose_pods_it_may_not_see() {
+fn a_new_leader_suspends_and_resumes_no_job_whose_pods_its_cache_may_lack() {
     let mut world = World::new(job(2, Some(2)), Vec::new());
     world.step();
     let with_pods = world.server.history.last().unwrap().clone();
@@ -54,7 +54,7 @@ fn who_takes_over_suspends_and_resumes_no_job_whose_pods_it_may_not_see() {
 }
 
 #[test]
-fn a_list_of_pods_does_not_vouch_for_the_job() {
+fn a_list_of_pods_does_not_confirm_the_cached_job() {
     for refusal in [failure(500, "InternalError"), failure(404, "NotFound")] {
         let mut world = World::new(started(job(1, Some(1))), vec![succeeded("a")]);
         world.step();
@@ -69,7 +69,7 @@ fn a_list_of_pods_does_not_vouch_for_the_job() {
 }
 
 #[test]
-fn who_takes_over_counts_an_index_that_its_late_copy_lacks() {
+fn a_new_leader_counts_an_index_that_its_stale_cache_lacks() {
     let mut small = started(indexed(1, 1));
     small.status.active = 1;
     let mut world = World::new(small, vec![of_index(0, running("a"))]);
@@ -81,7 +81,7 @@ fn who_takes_over_counts_an_index_that_its_late_copy_lacks() {
 }
 
 #[test]
-fn what_the_cache_has_not_shown_for_minutes_is_asked_for() {
+fn a_write_that_the_cache_lacks_for_minutes_is_looked_up() {
     let mut world = World::new(started(job(1, Some(1))), vec![succeeded("a")]);
     world.step();
     assert!(world.server.job.finished());
@@ -106,7 +106,7 @@ fn what_the_cache_has_not_shown_for_minutes_is_asked_for() {
 }
 
 #[test]
-fn who_takes_over_adopts_no_pod_that_was_counted() {
+fn a_new_leader_adopts_no_pod_that_was_counted() {
     let alone = Pod { controller: None, tracked: false, ..succeeded("a") };
     let mut world = World::new(started(job(1, Some(2))), vec![alone]);
     let run = world.step();
@@ -118,7 +118,7 @@ fn who_takes_over_adopts_no_pod_that_was_counted() {
 }
 
 #[test]
-fn a_pod_whose_creation_got_no_answer_is_not_made_again() {
+fn a_pod_whose_create_got_no_response_is_not_created_again() {
     let mut world = World::new(started(job(1, Some(1))), Vec::new());
     let mut lost = |call: &Call| if matches!(call, Call::CreatePod { .. }) { Fate::LostAfter } else { Fate::Answered };
     world.step_with(&mut lost, false);
@@ -176,7 +176,7 @@ fn of_another(mut pod: Pod) -> Pod {
 }
 
 #[test]
-fn pods_of_another_controller_are_no_news() {
+fn pods_of_another_controller_do_not_count_as_a_change() {
     let mut world = World::new(started(job(0, Some(3))), vec![succeeded("a"), of_another(running("b"))]);
     world.server.edit(|_| {});
     assert_eq!(world.step().calls, ["put"], "refused, for the Job is another by now");
@@ -201,7 +201,7 @@ fn a_pod_is_released_once_and_keeps_the_finalizer_of_its_next_job() {
 }
 
 #[test]
-fn a_pod_that_was_made_anew_under_its_name_is_not_deleted() {
+fn a_pod_that_was_recreated_under_its_name_is_not_deleted() {
     let mut world = World::new(started(job(0, Some(1))), vec![untracked(running("a"))]);
     let anew = Uid::from("anew");
     world.server.pods.clear();
@@ -212,7 +212,7 @@ fn a_pod_that_was_made_anew_under_its_name_is_not_deleted() {
 }
 
 #[test]
-fn a_pod_that_was_made_anew_under_its_name_keeps_its_finalizer() {
+fn a_pod_that_was_recreated_under_its_name_keeps_its_finalizer() {
     let mut world = World::new(started(job(0, Some(3))), vec![succeeded("a")]);
     let anew = Uid::from("anew");
     world.server.pods.clear();
@@ -238,7 +238,7 @@ fn a_pod_without_a_controller_that_a_job_has_adopted_since_keeps_its_finalizer()
 }
 
 #[test]
-fn for_a_job_that_is_gone_no_further_pod_is_made() {
+fn a_deleted_job_gets_no_further_pod() {
     for refusal in [failure(404, "NotFound"), failure(409, "Conflict")] {
         let mut world = World::new(started(job(1, Some(1))), Vec::new());
         world.failing = vec![("put".into(), refusal)];

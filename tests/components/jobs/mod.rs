@@ -1,4 +1,5 @@
-//! Steps of Jobs against a model of the API server: their exact traces, single syncs, every named rule, and cuts at every request.
+//! Job reconciles against a model of the API server: their exact requests, every named rule, and interruptions at every
+//! request.
 
 mod cuts;
 mod doubts;

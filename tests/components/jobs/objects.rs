@@ -1,4 +1,4 @@
-//! Jobs and Pods as these tests begin with them.
+//! The Jobs and Pods that these tests start with.
 
 use std::sync::Arc;
 

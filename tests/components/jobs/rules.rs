@@ -1,4 +1,4 @@
-//! Each deviation from the peer, by its name.
+//! Each deviation from the upstream Job controller, by its name.
 
 use std::sync::Arc;
 
@@ -129,7 +129,7 @@ fn deadline_waits_for_resume() {
 }
 
 #[test]
-fn a_condition_in_other_words_resumes_no_job_that_runs() {
+fn a_reworded_condition_resumes_no_running_job() {
     let put = |job| with_condition(job, "Suspended", ConditionStatus::False, "Mine");
     for foreign in [put(started(job(1, Some(1)))), put(put(started(job(1, Some(1)))))] {
         let run = World::new(foreign, vec![running("a")]).step();
@@ -280,7 +280,7 @@ fn a_surplus_pod_that_is_not_as_the_cache_shows_it_is_not_stopped_uncounted() {
 }
 
 #[test]
-fn a_status_refused_for_its_age_is_not_tried_again_on_the_same_copy() {
+fn a_status_write_that_conflicts_is_not_retried_with_the_same_version() {
     let mut world = World::new(started(job(1, Some(1))), vec![running("a")]);
     world.failing = vec![("put".into(), failure(409, "Conflict"))];
     assert!(world.step().error().is_some());
@@ -289,7 +289,7 @@ fn a_status_refused_for_its_age_is_not_tried_again_on_the_same_copy() {
 }
 
 #[test]
-fn a_refused_release_keeps_no_other_pod_from_being_adopted() {
+fn a_rejected_release_keeps_no_other_pod_from_being_adopted() {
     let stray = Pod { labels: Labels::new(), ..running("a") };
     let orphan = Pod { controller: None, ..running("b") };
     let mut world = World::new(started(job(2, Some(2))), vec![stray, orphan]);
@@ -403,7 +403,7 @@ fn going_job_frees_all() {
 }
 
 #[test]
-fn who_takes_over_counts_no_pod_of_a_going_job_that_only_a_late_cache_shows() {
+fn a_new_leader_counts_no_pod_of_a_terminating_job_that_only_a_stale_cache_shows() {
     let mut going = BatchJob { deletion_time: Some(at(0)), ..started(job(1, Some(1))) };
     going.spec.backoff_limit = 0;
     let mut world = World::restarted(going, vec![Pod { labels: Labels::new(), ..terminating(running("a")) }]);

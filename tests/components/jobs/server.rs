@@ -1,5 +1,5 @@
-//! An API server of model values: one Job and its Pods, conditional status writes judged by the rules of the real one, finalizers
-//! that hold what is deleted. It asserts what must hold whatever a client does: a uid is counted once.
+//! A model of the API server with one Job and its Pods. It validates conditional status writes as the real one does,
+//! and keeps deleted objects that have finalizers. It asserts that no uid is counted twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The accounting by its exact trace: every status write in order, how many finalizers were taken off, and what the metrics of ended
-//! Pods gain.
+//! The exact requests that count Pods: every status write in order, the number of removed finalizers, and the change in
+//! the metrics of ended Pods.
 
 use std::sync::Arc;
 
@@ -260,7 +260,7 @@ fn a_failed_pod_keeps_its_finalizer_until_it_is_replaced_or_its_index_fails() {
 }
 
 #[test]
-fn a_pod_that_goes_with_its_finalizer_is_not_counted_again_while_it_still_shows() {
+fn a_pod_that_is_removed_with_its_finalizer_is_not_counted_again_while_the_cache_shows_it() {
     let mut world = World::new(paused(9), vec![terminating(failed("a"))]);
     assert_eq!(world.step().last().failed, 1);
     assert!(world.server.pods.is_empty());
@@ -269,7 +269,7 @@ fn a_pod_that_goes_with_its_finalizer_is_not_counted_again_while_it_still_shows(
 }
 
 #[test]
-fn many_indexes_are_written_portion_by_portion_and_untracked_so() {
+fn many_indexes_are_written_and_lose_their_finalizers_in_batches() {
     let mut job = started(indexed(1100, 1100));
     job.spec.template = Arc::new(PodTemplate::default());
     let pods: Vec<Pod> = (0..1100).map(|index| of_index(index, succeeded(&format!("p{index:04}")))).collect();
@@ -285,7 +285,7 @@ fn many_indexes_are_written_portion_by_portion_and_untracked_so() {
 }
 
 #[test]
-fn a_verdict_is_written_before_the_pod_goes_that_it_rests_on_also_while_a_deletion_does_not_show() {
+fn an_outcome_is_written_before_its_pod_is_removed_even_while_the_cache_lacks_a_deletion() {
     let mut strict = started(job(1, Some(2)));
     let codes = ExitCodes { container: None, operator: ExitCodeOperator::In, values: vec![1] };
     let action = PodFailureAction::FailJob;
@@ -337,7 +337,7 @@ fn pods_stopped_by_a_success_policy_never_count_as_failed_even_over_several_reco
 }
 
 #[test]
-fn what_a_success_stops_is_deleted_at_once_though_its_finalizer_stays() {
+fn a_pod_that_a_success_stops_is_deleted_at_once_although_its_finalizer_stays() {
     let mut early = started(indexed(2, 2));
     early.spec.success_policy = Some(vec![SuccessRule { succeeded_indexes: None, succeeded_count: Some(1) }]);
     let mut world = World::new(early, vec![of_index(0, succeeded("a")), of_index(1, running("b"))]);

@@ -1,4 +1,4 @@
-//! One process on the server: its caches, its memory, and steps driven to their end.
+//! One controller process on the model server: its caches, its memory, and a driver that runs reconciles to their end.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What the scripts share: a sandbox at a fixed instant, and requests written as a line.
+//! Shared helpers: a sandbox at a fixed time, and requests written as one line.
 
 use chrono::TimeZone;
 use cronjob_controller::clock::Clock;

@@ -21,7 +21,7 @@ fn owned_by(mut object: Value, owners: &[&Reply]) -> Value {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_object_with_finalizers_stays_until_the_last_one_goes() {
+async fn an_object_stays_until_its_last_finalizer_is_removed() {
     let sandbox = sandbox();
     let mut object = cronjob("a");
     object["metadata"]["finalizers"] = json!(["example.com/f"]);
@@ -40,7 +40,7 @@ async fn an_object_with_finalizers_stays_until_the_last_one_goes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_delete_may_say_which_object_it_means() {
+async fn a_delete_honors_its_preconditions() {
     let sandbox = sandbox();
     let created = post(&sandbox, CONFIGMAPS, &configmap("a", "1")).await;
     let path = format!("{CONFIGMAPS}/a");
@@ -75,7 +75,7 @@ async fn a_delete_follows_its_body_and_without_one_its_query() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_collector_takes_what_lost_every_owner_and_leaves_the_rest() {
+async fn the_garbage_collector_deletes_only_objects_that_lost_every_owner() {
     let sandbox = sandbox();
     let first = post(&sandbox, CRONJOBS, &cronjob("first")).await;
     let second = post(&sandbox, CRONJOBS, &cronjob("second")).await;
@@ -93,7 +93,7 @@ async fn the_collector_takes_what_lost_every_owner_and_leaves_the_rest() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_owner_that_never_was_counts_as_absent_and_collection_cascades() {
+async fn an_owner_that_never_existed_counts_as_absent_and_collection_cascades() {
     let sandbox = sandbox();
     let ghost = post(&sandbox, &format!("{CRONJOBS}?dryRun=All"), &cronjob("ghost")).await;
     let job = post(&sandbox, JOBS, &owned_by(job("child"), &[&ghost])).await;
@@ -160,7 +160,7 @@ async fn two_that_own_each_other_do_not_wait_for_each_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_took_the_place_of_another_object_keeps_what_it_owns() {
+async fn an_object_that_is_recreated_under_its_name_keeps_its_dependents() {
     let sandbox = sandbox();
     let old = post(&sandbox, CRONJOBS, &cronjob("a")).await;
     post(&sandbox, JOBS, &owned_by(job("of-old"), &[&old])).await;
@@ -200,7 +200,7 @@ async fn deleting_a_collection_spares_what_is_not_selected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_namespace_that_goes_lets_nothing_in_and_empties_itself() {
+async fn a_terminating_namespace_rejects_creates_and_is_emptied() {
     let sandbox = sandbox();
     let missing = post(&sandbox, "/apis/batch/v1/namespaces/work/jobs", &job("a")).await;
     assert_eq!((missing.code, missing.text("/message")), (404, "namespaces \"work\" not found"));
@@ -222,7 +222,7 @@ async fn a_namespace_that_goes_lets_nothing_in_and_empties_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_background_task_does_all_of_it_on_the_clock_and_events_expire() {
+async fn the_background_task_collects_garbage_by_the_clock_and_events_expire() {
     let sandbox = sandbox();
     let (tracker, cancel) = (tokio_util::task::TaskTracker::new(), tokio_util::sync::CancellationToken::new());
     let (background_sandbox, token) = (sandbox.clone(), cancel.clone());

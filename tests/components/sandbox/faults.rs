@@ -1,4 +1,4 @@
-//! Faults on demand.
+//! Injected faults.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use tower::Service;
 use crate::sandbox::common::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_hits_what_it_is_aimed_at_as_often_as_it_says() {
+async fn a_rejection_hits_only_matching_requests_and_the_given_number_of_times() {
     let sandbox = sandbox();
     let aimed = Fault::refuse(429, Some(3)).on(Verb::Create).resource("batch", "jobs").name("a").skip(1).times(2);
     sandbox.faults().install(aimed);
@@ -39,7 +39,7 @@ async fn a_refusal_hits_what_it_is_aimed_at_as_often_as_it_says() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_answer_leaves_its_effect() {
+async fn a_request_whose_response_is_lost_takes_effect() {
     let sandbox = sandbox();
     sandbox.faults().install(Fault::lost_answer().on(Verb::Create).times(1));
     assert!(try_send(&sandbox, request("POST", JOBS, "application/json", &job("a").to_string())).await.is_none());
@@ -54,7 +54,7 @@ async fn a_lost_answer_leaves_its_effect() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_duplicated_create_answers_the_second_one_and_delays_take_their_time() {
+async fn a_duplicated_create_returns_the_second_response_and_delays_take_their_time() {
     let sandbox = sandbox();
     sandbox.faults().install(Fault::new(Action::Duplicate).on(Verb::Create).times(1));
     assert_eq!(post(&sandbox, JOBS, &job("a")).await.code, 409);
@@ -188,7 +188,7 @@ impl Tap for Ear {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fault_of_one_client_leaves_others_alone_and_a_tap_hears_who_did_what() {
+async fn a_fault_of_one_client_leaves_others_alone_and_a_tap_records_each_client() {
     let sandbox = sandbox();
     let ear = std::sync::Arc::new(Ear::default());
     assert!(sandbox.listen(ear.clone()));

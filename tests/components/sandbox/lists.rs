@@ -26,7 +26,7 @@ async fn a_list_is_ordered_by_key_and_carries_the_revision_of_the_store() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pages_are_of_one_moment_whatever_happens_between_them() {
+async fn pages_come_from_one_snapshot_despite_writes_between_them() {
     let sandbox = sandbox();
     for number in 0..10 {
         post(&sandbox, CONFIGMAPS, &configmap(&format!("m{number}"), "old")).await;
@@ -78,7 +78,7 @@ async fn selectors_narrow_a_list_and_hide_the_remaining_count() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn metadata_alone_can_be_asked_for() {
+async fn a_client_can_request_only_metadata() {
     let sandbox = sandbox();
     let created = post(&sandbox, JOBS, &job("a")).await;
     let mut wanted = request("GET", JOBS, "application/json", "");

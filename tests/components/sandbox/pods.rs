@@ -1,4 +1,5 @@
-//! Pods with the nodes that are played: they run by the seed, go with grace, and Jobs take them along.
+//! Pods on simulated nodes: the seed decides their outcome, a deletion has a grace period, and they are deleted with
+//! their Job.
 
 use std::time::Duration;
 
@@ -85,7 +86,7 @@ async fn jobs_are_left_to_their_controller_and_pods_run_as_the_jobs_annotations_
 }
 
 #[tokio::test(start_paused = true)]
-async fn volcanos_jobs_run_as_before() {
+async fn volcanos_jobs_are_still_run_by_the_stand_in() {
     let world = World::new(options(Outcome::Complete));
     let path = "/apis/batch.volcano.sh/v1alpha1/namespaces/default/jobs";
     let task = json!({ "name": "t", "replicas": 1, "template": { "spec": pod_spec() } });
@@ -99,7 +100,7 @@ async fn volcanos_jobs_run_as_before() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_tracked_pod_goes_when_its_node_has_confirmed_and_its_finalizer_is_gone() {
+async fn a_tracked_pod_is_removed_when_its_node_has_confirmed_and_its_finalizer_is_gone() {
     let world = World::new(options(Outcome::Hang));
     let mut tracked = pod("p", None);
     tracked["metadata"]["finalizers"] = json!(["batch.kubernetes.io/job-tracking"]);
@@ -150,7 +151,7 @@ async fn a_foreground_deletion_goes_down_to_the_pods_and_waits_for_their_grace()
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_owner_in_a_foreground_deletion_lets_go_of_what_another_keeps() {
+async fn a_foreground_deletion_releases_a_dependent_that_has_another_owner() {
     let world = World::new(options(Outcome::Hang));
     let (first, second) = (post(&world.sandbox, JOBS, &job("a")).await, post(&world.sandbox, JOBS, &job("b")).await);
     let mut shared = pod("p", Some(&first));

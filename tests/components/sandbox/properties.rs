@@ -1,5 +1,5 @@
-//! Whatever is written in whatever order: a list of an older moment is what a list was then, and a watch from there leads to
-//! what a list is now.
+//! After any sequence of writes, a list at an older revision equals the list that was taken then, and a watch from that
+//! revision leads to the current list.
 
 use std::collections::BTreeMap;
 
@@ -95,7 +95,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
     #[test]
-    fn older_lists_are_what_they_were_and_watches_lead_to_the_present(ops in ops()) {
+    fn lists_of_older_revisions_do_not_change_and_watches_lead_to_the_present(ops in ops()) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         runtime.block_on(check(ops));
     }

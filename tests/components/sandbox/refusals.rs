@@ -1,11 +1,11 @@
-//! What the server says no to, and how.
+//! The requests that the server rejects, and its responses.
 
 use serde_json::{Value, json};
 
 use crate::sandbox::common::*;
 
 #[tokio::test(start_paused = true)]
-async fn every_refusal_is_a_status() {
+async fn every_rejection_is_a_status() {
     let sandbox = sandbox();
     post(&sandbox, JOBS, &job("a")).await;
     let cases = [
@@ -82,7 +82,7 @@ async fn bodies_must_be_json_of_the_right_kind_at_the_right_place() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_quota_refuses_creates_and_counts_what_is_there() {
+async fn a_full_quota_rejects_creates_and_counts_existing_objects() {
     let sandbox = sandbox();
     let quota = json!({ "metadata": { "name": "q" }, "spec": { "hard": { "count/jobs.batch": "1" } } });
     assert_eq!(post(&sandbox, "/api/v1/namespaces/default/resourcequotas", &quota).await.code, 201);
@@ -158,7 +158,7 @@ async fn no_patch_makes_an_object_deeper_or_larger_than_a_request_could() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_body_beyond_three_megabytes_is_refused() {
+async fn a_body_beyond_three_megabytes_is_rejected() {
     let sandbox = sandbox();
     let reply = post(&sandbox, CONFIGMAPS, &configmap("a", &"x".repeat(3 * 1024 * 1024))).await;
     assert_eq!((reply.code, reply.text("/reason")), (413, "RequestEntityTooLarge"));

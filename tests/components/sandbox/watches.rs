@@ -73,7 +73,7 @@ async fn a_typed_client_lists_and_watches_what_it_writes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_replays_what_happened_after_its_revision_and_says_the_type_first() {
+async fn a_watch_replays_the_changes_after_its_revision_and_sends_the_type_first() {
     let sandbox = sandbox();
     let created = post(&sandbox, CONFIGMAPS, &configmap("a", "1")).await;
     merge(&sandbox, &format!("{CONFIGMAPS}/a"), &json!({ "data": { "k": "2" } })).await;
@@ -240,7 +240,7 @@ async fn over_a_long_time_no_create_and_delete_pair_is_lost_between_watches() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_watched_an_earlier_server_at_the_same_address_is_told_to_list_anew() {
+async fn a_client_of_an_earlier_server_at_the_same_address_must_relist() {
     let later = sandbox_with(7, Options { first_revision: 1_000_000, ..Options::default() });
     let path = |version: u64| format!("{JOBS}?watch=true&resourceVersion={version}");
     let mut old = Frames::open(&later, &path(500)).await;

@@ -34,7 +34,7 @@ async fn a_write_that_changes_nothing_takes_no_revision() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_generated_name_has_a_suffix_and_a_taken_one_is_refused() {
+async fn a_generated_name_has_a_suffix_and_a_taken_one_is_rejected() {
     let sandbox = sandbox();
     let mut object = job("x");
     object["metadata"] = json!({ "generateName": "run-" });
@@ -61,7 +61,7 @@ async fn a_generated_name_is_no_longer_than_a_label() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stale_put_conflicts_in_the_words_of_the_real_server() {
+async fn a_stale_put_conflicts_with_the_message_of_the_real_server() {
     let sandbox = sandbox();
     let created = post(&sandbox, CRONJOBS, &cronjob("a")).await;
     let path = format!("{CRONJOBS}/a");
@@ -165,7 +165,7 @@ async fn a_put_of_status_removes_labels_that_it_does_not_carry() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn quantities_are_kept_in_one_form_and_other_texts_are_refused() {
+async fn quantities_are_canonicalized_and_other_texts_are_rejected() {
     let sandbox = sandbox();
     let limited = |limits: Value| {
         let mut object = job("a");
@@ -204,7 +204,7 @@ async fn a_dry_run_goes_through_all_checks_and_stores_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_patch_format_does_what_it_says() {
+async fn each_patch_format_is_applied() {
     let sandbox = sandbox();
     post(&sandbox, CONFIGMAPS, &configmap("a", "1")).await;
     let path = format!("{CONFIGMAPS}/a");

@@ -1,4 +1,4 @@
-//! The way of one firing, end to end: from a CronJob on the server to its Jobs and its status.
+//! One run from end to end: from a CronJob on the API server to its Job and its status.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::controller::world::{World, at, cronjob, cronjobs, jobs, volcano_cronjob, volcano_cronjobs, volcano_jobs};
 
 #[tokio::test(start_paused = true)]
-async fn a_cronjob_of_each_api_starts_a_job_at_each_due_instant() {
+async fn a_cronjob_of_each_api_starts_a_job_at_each_scheduled_time() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.create(&volcano_cronjob("v", "*/2 * * * *", json!({}))).await;
@@ -28,7 +28,7 @@ async fn a_cronjob_of_each_api_starts_a_job_at_each_due_instant() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_starts_a_tenth_of_a_second_after_its_instant() {
+async fn a_job_starts_a_tenth_of_a_second_after_its_scheduled_time() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.start();
@@ -111,7 +111,7 @@ async fn a_resumed_cronjob_makes_up_for_the_newest_missed_run_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_edited_schedule_starts_nothing_that_lies_before_the_edit() {
+async fn an_edited_schedule_starts_no_run_from_before_the_edit() {
     let mut world = World::new("2026-03-01T16:30:00Z");
     world.create(&cronjob("k", "33 16 * * *", json!({}))).await;
     world.start();

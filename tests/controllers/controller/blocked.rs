@@ -65,7 +65,7 @@ async fn a_running_job_that_was_deleted_by_hand_blocks_nothing_however_its_end_w
 }
 
 #[tokio::test(start_paused = true)]
-async fn forbid_holds_one_job_that_never_runs_and_each_skipped_run_is_said_once() {
+async fn forbid_keeps_one_job_that_never_runs_and_reports_each_skipped_run_once() {
     let world = forbid_with_one_run().await;
     world.pass_until("2026-03-01T10:10:30Z").await;
     assert_eq!(world.job_names(jobs(), "k").await.len(), 1);
@@ -76,7 +76,7 @@ async fn forbid_holds_one_job_that_never_runs_and_each_skipped_run_is_said_once(
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_change_from_allow_to_forbid_nothing_starts_before_all_that_run_have_ended() {
+async fn after_a_change_from_allow_to_forbid_no_run_starts_until_all_active_jobs_have_ended() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.start();
@@ -96,7 +96,7 @@ async fn after_a_change_from_allow_to_forbid_nothing_starts_before_all_that_run_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_was_held_up_starts_at_once_where_its_deadline_allows_and_else_not() {
+async fn a_blocked_run_starts_at_once_afterwards_unless_its_deadline_has_passed() {
     for (deadline, starts_at_once) in [(Value::Null, true), (json!(3600), true), (json!(60), false)] {
         let mut world = World::new("2026-03-01T08:59:30Z");
         let spec = json!({"concurrencyPolicy": "Forbid", "startingDeadlineSeconds": deadline});
@@ -122,7 +122,7 @@ async fn a_run_that_was_held_up_starts_at_once_where_its_deadline_allows_and_els
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_was_held_up_by_a_job_that_cannot_be_read_starts_once_that_is_deleted() {
+async fn a_run_that_an_undecodable_job_blocks_starts_once_that_job_is_deleted() {
     let mut world = World::new("2026-03-01T08:59:30Z");
     world.create(&cronjob("k", "0 * * * *", json!({"concurrencyPolicy": "Forbid"}))).await;
     world.start();
@@ -140,7 +140,7 @@ async fn a_run_that_was_held_up_by_a_job_that_cannot_be_read_starts_once_that_is
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_made_by_hand_is_in_nobodys_way_is_not_replaced_and_is_told_of_once() {
+async fn a_job_created_by_hand_blocks_no_run_is_not_replaced_and_is_reported_once() {
     for policy in ["Replace", "Forbid"] {
         let mut world = World::new("2026-03-01T10:00:30Z");
         world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": policy}))).await;
@@ -170,7 +170,7 @@ async fn a_job_made_by_hand_is_in_nobodys_way_is_not_replaced_and_is_told_of_onc
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_that_is_about_to_fail_blocks_visibly_until_it_has_failed_and_then_no_moment_longer() {
+async fn a_job_that_is_about_to_fail_blocks_visibly_and_only_until_it_has_failed() {
     let world = forbid_with_one_run().await;
     let first = run("2026-03-01T10:01:00Z");
     let now = "2026-03-01T10:01:00Z";

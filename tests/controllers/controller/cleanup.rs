@@ -79,7 +79,7 @@ async fn limits_that_are_absent_are_three_and_one_and_a_stored_null_keeps_all() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn lowered_limits_hold_at_once_for_what_is_there() {
+async fn lowered_limits_apply_to_existing_jobs_at_once() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     let limits = |limit: u32| json!({"successfulJobsHistoryLimit": limit, "failedJobsHistoryLimit": limit});
     world.create(&cronjob("k", "* * * * *", limits(10))).await;
@@ -94,7 +94,7 @@ async fn lowered_limits_hold_at_once_for_what_is_there() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_pods_of_a_removed_job_go_with_it_and_those_of_a_kept_one_stay() {
+async fn the_pods_of_a_deleted_job_are_deleted_and_those_of_a_kept_one_stay() {
     // What a Job leaves that fails at once, with a back-off limit of 6.
     const PODS: usize = 7;
     let mut world = World::new("2026-03-01T10:00:30Z");
@@ -143,7 +143,7 @@ impl Tap for Deletions {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_deletion_by_replace_and_by_history_takes_the_pods_along() {
+async fn replace_and_the_history_limits_always_delete_the_pods_too() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     let deletions = Arc::new(Deletions::default());
     assert!(world.sandbox.listen(deletions.clone()));
@@ -174,7 +174,7 @@ async fn every_deletion_by_replace_and_by_history_takes_the_pods_along() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn deletions_that_fail_for_minutes_delay_no_run_whose_creation_is_refused_once() {
+async fn deletions_that_fail_for_minutes_delay_no_run_whose_create_is_rejected_once() {
     for kind in kinds() {
         let mut world = World::new("2026-03-01T10:00:30Z");
         let spec = json!({"successfulJobsHistoryLimit": 0, "startingDeadlineSeconds": 10});
@@ -203,7 +203,7 @@ async fn deletions_that_fail_for_minutes_delay_no_run_whose_creation_is_refused_
 }
 
 #[tokio::test(start_paused = true)]
-async fn jobs_that_only_the_cache_still_shows_are_asked_for_once_and_silently() {
+async fn jobs_that_only_the_cache_still_shows_cost_one_request_and_no_event() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.start();

@@ -55,7 +55,7 @@ async fn a_time_inside_the_autumn_overlap_comes_twice_and_a_step_of_half_hours_n
 const AT_THE_GAP: usize = 501;
 
 #[tokio::test(start_paused = true)]
-async fn the_way_through_the_gap_second_by_second_starts_each_run_once_and_steps_no_more_than_for_that() {
+async fn across_the_spring_gap_each_run_starts_once_without_surplus_reconciles() {
     let mut world = World::new("2026-03-08T06:59:45Z");
     let schedules = ["0 2 * * *", "*/5 * * * *", "30 2 * * *"];
     for number in 0..AT_THE_GAP {
@@ -85,7 +85,7 @@ async fn the_way_through_the_gap_second_by_second_starts_each_run_once_and_steps
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_missed_is_worked_out_in_the_zone_of_the_schedule_at_every_relist_and_start() {
+async fn missed_runs_are_computed_in_the_zone_of_the_schedule_at_every_relist_and_restart() {
     let mut world = World::new("2026-03-01T04:30:00Z");
     // An hour ahead of UTC, whatever its name says.
     let spec = json!({"timeZone": "Etc/GMT-1", "startingDeadlineSeconds": 7200});

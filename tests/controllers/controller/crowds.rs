@@ -27,7 +27,7 @@ fn answers_after(world: &World, time: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn three_hundred_due_at_once_all_start_within_ten_seconds_or_tell_that_they_did_not() {
+async fn three_hundred_runs_due_at_once_start_within_ten_seconds_or_are_reported() {
     for refusing in [false, true] {
         let mut world = World::new("2026-03-01T23:59:30Z");
         for number in 0..300 {
@@ -112,7 +112,7 @@ async fn a_new_cronjob_beside_twenty_thousand_runs_on_time_from_its_first_minute
 }
 
 #[tokio::test(start_paused = true)]
-async fn more_jobs_than_a_page_holds_and_a_list_that_expires_half_way_delay_nobody() {
+async fn more_jobs_than_a_page_holds_and_a_list_that_expires_half_way_delay_no_run() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     let template = cronjob("k", "", json!({}))["spec"]["jobTemplate"]["spec"].clone();
     let done = json!({"type": "Complete", "status": "True", "lastTransitionTime": "2026-02-28T10:00:00Z"});

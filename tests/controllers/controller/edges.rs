@@ -20,7 +20,7 @@ fn store(world: &World, mut object: Value) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stored_names_that_are_too_long_are_told_of_and_never_cut() {
+async fn stored_names_that_are_too_long_are_reported_and_never_truncated() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     let names = [52, 53, 63].map(|length| "n".repeat(length));
     for name in &names {
@@ -46,7 +46,7 @@ async fn stored_names_that_are_too_long_are_told_of_and_never_cut() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_no_schedule_is_told_of_on_its_object_and_hurts_no_other() {
+async fn an_invalid_schedule_is_reported_on_its_cronjob_and_affects_no_other() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     let long = "* ".repeat(5_000);
     let texts = ["", &long, "\0 * * * *", "* * * * \u{1f570}", "TZ=", "TZ=0", "CRON_TZ=UTC", "\u{feff}* * * * *"];
@@ -113,7 +113,7 @@ async fn a_namespace_that_never_ends_costs_one_try_for_each_run_and_no_warnings(
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_refused_status_is_written_seconds_later_and_costs_no_run() {
+async fn a_status_that_is_rejected_once_is_written_seconds_later_and_costs_no_run() {
     for code in [409, 500] {
         let mut world = World::new("2026-03-01T10:00:30Z");
         world.create(&cronjob("k", "* * * * *", json!({}))).await;

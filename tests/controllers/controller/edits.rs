@@ -91,7 +91,7 @@ async fn a_schedule_made_a_thousand_times_denser_begins_at_its_next_minute_and_c
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_edit_after_one_under_a_clock_that_was_ahead_starts_nothing_that_lies_before_it() {
+async fn an_edit_starts_no_earlier_run_although_the_clock_was_ahead_at_the_previous_edit() {
     let mut world = World::new("2026-03-01T12:00:30Z");
     world.create(&cronjob("k", "0 5 * * *", json!({}))).await;
     world.start();
@@ -153,7 +153,7 @@ async fn an_edit_that_a_new_leader_reads_before_its_watch_shows_it_starts_nothin
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_an_edit_breaks_is_counted_at_once_and_runs_at_the_first_instant_after_it_was_mended() {
+async fn a_cronjob_that_an_edit_breaks_is_counted_at_once_and_runs_at_the_first_time_after_its_repair() {
     let broken = [("schedule", json!("* * * *")), ("timeZone", json!("Mars/Olympus"))];
     for (field, value) in broken {
         let mut world = World::new("2026-03-01T10:00:30Z");
@@ -178,7 +178,7 @@ async fn what_an_edit_breaks_is_counted_at_once_and_runs_at_the_first_instant_af
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_run_stays_counted_while_steps_fail_before_they_come_to_that() {
+async fn an_invalid_cronjob_stays_counted_while_its_reconciles_fail_earlier() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "0 22 * * *", json!({}))).await;
     let mut broken = world.sandbox.get(cronjobs(), "default", "k").unwrap();

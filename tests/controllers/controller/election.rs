@@ -1,4 +1,4 @@
-//! Replicas that take turns: who works when, what a new leader finds, and that nobody writes out of turn.
+//! Failover: which replica works when, what a new leader finds, and that only the leader writes.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ async fn two(replicas: &mut Replicas) -> (Replica, Replica) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_works_the_other_is_ready_and_silent() {
+async fn the_leader_works_and_the_standby_is_ready_and_writes_nothing() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({}))).await;
     let (first, second) = two(&mut replicas).await;
@@ -46,7 +46,7 @@ async fn one_works_the_other_is_ready_and_silent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_ends_in_order_is_followed_at_once() {
+async fn a_graceful_shutdown_causes_a_failover_at_once() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({}))).await;
     let (first, second) = two(&mut replicas).await;
@@ -72,7 +72,7 @@ async fn a_leader_that_ends_in_order_is_followed_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_takes_long_to_end_keeps_the_lease_until_it_has() {
+async fn a_leader_keeps_the_lease_until_a_slow_shutdown_has_finished() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({}))).await;
     let (first, second) = two(&mut replicas).await;
@@ -98,7 +98,7 @@ async fn a_leader_that_takes_long_to_end_keeps_the_lease_until_it_has() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kind_that_cannot_be_listed_keeps_nobody_else_from_working() {
+async fn a_kind_that_cannot_be_listed_blocks_no_other_controller() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({}))).await;
     replicas.world.sandbox.faults().install(Fault::refuse(403, None).resource("batch.volcano.sh", "cronjobs"));
@@ -111,7 +111,7 @@ async fn a_kind_that_cannot_be_listed_keeps_nobody_else_from_working() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_can_list_nothing_leaves_the_lease_to_others() {
+async fn a_replica_that_cannot_list_leaves_the_lease_to_others() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({}))).await;
     replicas.world.sandbox.faults().install(Fault::refuse(403, None).on(Verb::List).on(Verb::Watch));
@@ -126,7 +126,7 @@ async fn who_can_list_nothing_leaves_the_lease_to_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_leader_does_not_count_again_what_was_lost_under_the_one_before() {
+async fn a_new_leader_does_not_count_the_previous_leaders_missed_runs_again() {
     let mut replicas = Replicas::new("2026-03-01T09:30:30Z").await;
     replicas.world.create(&cronjob("k", "0 * * * *", json!({"startingDeadlineSeconds": 30}))).await;
     let missed = r#"cron_missed_runs_total{controller="kubernetes-cronjob"}"#;
@@ -145,7 +145,7 @@ async fn a_new_leader_does_not_count_again_what_was_lost_under_the_one_before() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_leader_counts_what_was_lost_while_the_one_before_ended() {
+async fn a_new_leader_counts_the_runs_that_were_missed_during_the_failover() {
     let mut replicas = Replicas::new("2026-03-01T09:58:50Z").await;
     replicas.world.create(&cronjob("slow", "@every 1m", json!({}))).await;
     replicas.world.create(&cronjob("k", "0 * * * *", json!({"startingDeadlineSeconds": 10}))).await;
@@ -160,7 +160,7 @@ async fn a_new_leader_counts_what_was_lost_while_the_one_before_ended() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_takes_over_starts_what_is_overdue_longest_first() {
+async fn a_new_leader_starts_the_most_overdue_run_first() {
     let mut replicas = Replicas::new("2026-03-01T10:00:00Z").await;
     // One worker, so that the order in which steps begin is seen.
     replicas.options = Options { shards: 1, concurrent_syncs: 1, ..Options::default() };
@@ -212,7 +212,7 @@ async fn a_leader_that_is_cut_off_stops_in_time_and_leads_again_in_the_same_proc
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_edit_that_a_stand_by_saw_keeps_its_moment() {
+async fn an_edit_that_a_standby_saw_keeps_its_time() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "0 0 1 1 *", json!({}))).await;
     let (first, second) = two(&mut replicas).await;
@@ -242,7 +242,7 @@ async fn an_edit_that_a_stand_by_saw_keeps_its_moment() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_leader_before_did_is_asked_for_where_the_caches_do_not_show_it() {
+async fn writes_of_the_previous_leader_are_looked_up_if_the_caches_lack_them() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({}))).await;
     let (first, second) = two(&mut replicas).await;
@@ -270,7 +270,7 @@ async fn what_the_leader_before_did_is_asked_for_where_the_caches_do_not_show_it
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_asked_for_that_the_caches_show() {
+async fn nothing_that_the_caches_show_is_read_from_the_api_server() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     for n in 0..10 {
         replicas.world.create(&cronjob(&format!("k{n}"), "*/5 * * * *", json!({}))).await;
@@ -353,7 +353,7 @@ async fn starts_after_a_hand_over_to_an_old_cache(old: Old, policy: &str) -> usi
 }
 
 #[tokio::test(start_paused = true)]
-async fn whatever_an_old_cache_shows_a_run_that_came_and_went_is_not_started_again() {
+async fn a_stale_cache_does_not_repeat_a_run_whose_job_is_gone() {
     for policy in ["Allow", "Forbid", "Replace"] {
         for old in [
             Old::Status,
@@ -430,7 +430,7 @@ async fn suffer(replicas: &mut Replicas, team: &mut Vec<Replica>, rng: &mut StdR
 }
 
 #[tokio::test(start_paused = true)]
-async fn whatever_befalls_replicas_each_run_starts_once_and_nobody_writes_out_of_turn() {
+async fn under_random_faults_each_run_starts_once_and_only_the_leader_writes() {
     for seed in 0..4 {
         let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
         replicas.world.run_jobs();
@@ -471,7 +471,7 @@ async fn whatever_befalls_replicas_each_run_starts_once_and_nobody_writes_out_of
 /// The server dies between the creation of a Job and its answer, for longer than the term. It is back after the next run was due, or before;
 /// then its webhooks follow only when that is due.
 #[tokio::test(start_paused = true)]
-async fn forbid_holds_over_an_outage_that_ended_the_term_and_hid_the_run_before_it() {
+async fn forbid_holds_after_an_outage_that_ended_the_term_and_hid_the_previous_run() {
     for back in ["2026-03-01T10:02:05Z", "2026-03-01T10:01:40Z"] {
         let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
         replicas.world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Forbid"}))).await;
@@ -502,7 +502,7 @@ async fn forbid_holds_over_an_outage_that_ended_the_term_and_hid_the_run_before_
 }
 
 #[tokio::test(start_paused = true)]
-async fn forbid_holds_over_such_an_outage_also_where_it_held_back_a_run_before() {
+async fn forbid_holds_after_an_outage_even_if_it_had_blocked_an_earlier_run() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     let spec = json!({"concurrencyPolicy": "Forbid", "startingDeadlineSeconds": 5});
     replicas.world.create(&cronjob("k", "* * * * *", spec)).await;
@@ -529,7 +529,7 @@ async fn forbid_holds_over_such_an_outage_also_where_it_held_back_a_run_before()
 }
 
 #[tokio::test(start_paused = true)]
-async fn forbid_holds_for_who_takes_over_after_a_run_without_a_record_that_others_were_held_back_before() {
+async fn forbid_holds_after_a_failover_for_an_unrecorded_run_that_followed_blocked_ones() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Forbid"}))).await;
     let (first, second) = two(&mut replicas).await;
@@ -551,7 +551,7 @@ async fn forbid_holds_for_who_takes_over_after_a_run_without_a_record_that_other
 }
 
 #[tokio::test(start_paused = true)]
-async fn forbid_holds_over_a_run_without_a_record_also_where_the_cronjob_need_not_be_read() {
+async fn forbid_holds_for_an_unrecorded_run_even_if_the_cronjob_need_not_be_read() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Forbid"}))).await;
     let (first, second) = two(&mut replicas).await;
@@ -574,7 +574,7 @@ async fn forbid_holds_over_a_run_without_a_record_also_where_the_cronjob_need_no
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_started_in_time_is_neither_missed_nor_overlapped_by_who_takes_over_after_its_deadline() {
+async fn a_run_that_started_in_time_is_neither_missed_nor_overlapped_after_a_late_failover() {
     for (policy, until) in [("Forbid", "2026-03-01T10:02:10Z"), ("Allow", "2026-03-01T10:01:50Z")] {
         let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
         let spec = json!({"concurrencyPolicy": policy, "startingDeadlineSeconds": 10});

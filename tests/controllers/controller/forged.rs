@@ -1,5 +1,5 @@
-//! Jobs and statuses that somebody forged so that they look like this controller's own: no run is held back by them without a word, and
-//! nobody else's Job is touched.
+//! Jobs and statuses that are forged to look like this controller's own. They block no run without a report, and no Job
+//! of another owner is changed.
 
 use std::time::Duration;
 
@@ -85,7 +85,7 @@ async fn an_active_entry_that_names_nothing_is_dropped_without_a_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replace_deletes_no_job_of_somebody_else_that_the_status_names() {
+async fn replace_deletes_no_job_of_another_owner_that_the_status_names() {
     for kind in kinds() {
         let mut world = world(&kind, json!({"concurrencyPolicy": "Replace"})).await;
         world.create(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "data"}})).await;
@@ -164,7 +164,7 @@ async fn a_job_with_our_uid_and_the_name_of_a_run_that_is_of_another_group_is_fo
 
 /// docs/operations.md, CronJobsInvalid.
 #[tokio::test(start_paused = true)]
-async fn a_record_that_a_wrong_clock_left_ahead_can_be_set_back() {
+async fn a_last_schedule_time_that_a_wrong_clock_left_in_the_future_can_be_reset() {
     for (ahead, kind) in [24, 2].into_iter().flat_map(|ahead| kinds().map(|kind| (ahead, kind))) {
         let mut world = world(&kind, json!({})).await;
         world.run_jobs();

@@ -1,5 +1,5 @@
-//! Thousands of CronJobs due at once: start-up, one herd second, what goes first in it, and the deletion of all, after which nothing may
-//! remain.
+//! Thousands of CronJobs that are due at once: the startup, the order of requests in the burst, and that nothing
+//! remains in memory after all are deleted.
 
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ async fn twenty_thousand_start_in_their_second_and_leave_nothing_behind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_runs_of_a_herd_start_before_their_records_are_written_and_each_is_told() {
+async fn all_runs_of_a_burst_start_before_their_statuses_are_written_and_each_gets_an_event() {
     const DUE: usize = 3_000;
     /// Requests in flight at most, some of which are records while the last runs start.
     const IN_FLIGHT: usize = 128;

@@ -1,5 +1,5 @@
-//! Objects that nobody in their senses would write, one at a time beside a healthy CronJob: nothing crashes, nobody hammers the
-//! server, what is wrong is told on the object it is wrong with, and the healthy one starts every run.
+//! Extreme and malformed objects, one at a time beside a healthy CronJob. The controller neither crashes nor floods the
+//! API server, the error is reported on the faulty object, and the healthy CronJob starts every run.
 
 use std::time::Duration;
 
@@ -254,17 +254,17 @@ async fn a_field_of_the_wrong_type_harms_its_object_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn times_outside_every_calendar_harm_nobody() {
+async fn times_outside_every_calendar_affect_no_other_cronjob() {
     judge_all(strange_times()).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn numbers_at_the_ends_of_their_types_mean_what_they_say() {
+async fn numbers_at_the_limits_of_their_types_keep_their_meaning() {
     judge_all(strange_numbers()).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn texts_of_any_length_and_content_harm_nobody() {
+async fn texts_of_any_length_and_content_affect_no_other_cronjob() {
     judge_all(strange_texts()).await;
 }
 
@@ -343,7 +343,7 @@ async fn judge_job(kind: &Kind, field: &str, value: &Value) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn names_and_labels_at_their_limits_reach_the_job_or_are_refused_and_told() {
+async fn names_and_labels_at_their_limits_reach_the_job_or_their_rejection_is_reported() {
     let dots = "a.".repeat(25) + "b1";
     let labels = json!({
         format!("{}/{}", ["a".repeat(63).as_str(); 3].join(".") + "." + &"b".repeat(61), "n".repeat(63)): "v".repeat(63),
@@ -414,7 +414,7 @@ fn how_many_jobs(world: &World) -> usize {
 
 /// Each deletion takes 10 ms, so that a run comes due in the middle.
 #[tokio::test(start_paused = true)]
-async fn a_history_of_sixty_thousand_is_cleaned_while_everybody_runs() {
+async fn sixty_thousand_finished_jobs_are_deleted_while_all_runs_start() {
     const HISTORY: i64 = 60_000;
     const BEYOND: i64 = 1_000;
     let mut world = World::new("2026-03-01T10:00:55Z");
@@ -441,7 +441,7 @@ async fn a_history_of_sixty_thousand_is_cleaned_while_everybody_runs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ten_thousand_active_jobs_are_held_and_let_go_in_one_write() {
+async fn ten_thousand_active_jobs_are_kept_in_the_status_and_removed_in_one_write() {
     const ACTIVE: i64 = 10_000;
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("healthy", "* * * * *", json!({}))).await;

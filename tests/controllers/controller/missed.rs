@@ -40,7 +40,7 @@ async fn touch(world: &World) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_night_without_a_controller_the_newest_run_starts_and_service_goes_on() {
+async fn after_a_night_without_a_controller_the_newest_run_and_all_later_ones_start() {
     let mut world = World::new("2026-03-01T18:00:30Z");
     create_both(&world, "* * * * *", json!({})).await;
     for (resource, _, name) in both() {
@@ -109,7 +109,7 @@ async fn deadlines_of_seconds_and_of_zero_lose_no_run_of_an_idle_controller() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_lost_while_no_controller_was_there_is_told_of_once_and_counted() {
+async fn a_run_that_is_missed_while_no_controller_runs_is_reported_once_and_counted() {
     let hourly = ("0 * * * *", "09:59:50", "10:01:00", "10:00:00", 1.0);
     let minutely = ("* * * * *", "10:00:50", "10:02:45", "10:02:00", 2.0);
     for (schedule, down, up, lost, count) in [hourly, minutely] {
@@ -144,7 +144,7 @@ async fn a_run_lost_while_no_controller_was_there_is_told_of_once_and_counted() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn conflicts_of_the_status_cost_neither_the_run_nor_the_next_wake_up() {
+async fn status_conflicts_cost_neither_the_run_nor_the_next_requeue() {
     for stale in [false, true] {
         let mut world = World::new("2026-03-01T23:58:30Z");
         create_both(&world, "0 0 * * *", json!({})).await;
@@ -186,7 +186,7 @@ async fn conflicts_of_the_status_cost_neither_the_run_nor_the_next_wake_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_that_never_gets_a_pod_blocks_forbid_visibly_and_only_as_long_as_it_stands() {
+async fn a_job_that_never_gets_a_pod_blocks_forbid_visibly_and_only_while_it_exists() {
     for end in ["Complete", "Failed", "deleted"] {
         let mut world = World::new("2026-03-01T10:00:30Z");
         world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Forbid"}))).await;
@@ -215,7 +215,7 @@ async fn a_job_that_never_gets_a_pod_blocks_forbid_visibly_and_only_as_long_as_i
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_forbid_held_back_is_not_missed_by_the_next_process() {
+async fn runs_that_forbid_blocked_are_not_missed_after_a_restart() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     create_both(&world, "* * * * *", json!({"concurrencyPolicy": "Forbid", "startingDeadlineSeconds": 10})).await;
     world.start();
@@ -236,7 +236,7 @@ async fn what_forbid_held_back_is_not_missed_by_the_next_process() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hours_behind_a_run_that_hangs_end_with_it_and_were_counted_all_along() {
+async fn a_hanging_job_blocks_runs_only_until_it_ends_and_they_are_counted_meanwhile() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Forbid"}))).await;
     world.start();

@@ -1,5 +1,5 @@
-//! Replicas of the production controllers on one paused runtime, each with a line of its own to the sandbox, and a ledger of who
-//! wrote what while who held the Lease.
+//! Replicas of the production controllers on one paused runtime, each with its own connection to the sandbox, and a log
+//! of each write and of the Lease's holder at that time.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

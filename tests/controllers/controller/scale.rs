@@ -11,7 +11,7 @@ use crate::controller::world::{World, at, cronjob, cronjobs, jobs};
 const STRANGERS: usize = 260_000;
 
 #[tokio::test(start_paused = true)]
-async fn a_quarter_of_a_million_foreign_jobs_cost_one_list_and_no_step() {
+async fn a_quarter_of_a_million_foreign_jobs_cost_one_list_and_no_reconcile() {
     // The garbage collector of the server stays away: it would take half of them.
     let mut world = World::tidied_every("2026-03-01T10:00:30Z", Duration::from_secs(1_000_000));
     let template = cronjob("k", "", json!({}))["spec"]["jobTemplate"]["spec"].clone();

@@ -1,4 +1,5 @@
-//! What the controllers owe to others on the same server: their fields, their kinds that come and go, objects nobody can read.
+//! Sharing the API server: fields of other managers, kinds that are installed and removed, and objects that cannot be
+//! decoded.
 
 use std::time::Duration;
 
@@ -33,7 +34,7 @@ async fn labels_annotations_and_finalizers_of_others_survive_every_status_write(
 }
 
 #[tokio::test(start_paused = true)]
-async fn template_fields_that_nobody_here_knows_reach_the_job() {
+async fn unknown_template_fields_reach_the_job() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     let mut object = volcano_cronjob("v", "* * * * *", json!({}));
     object["spec"]["jobTemplate"]["spec"]["plugins"] = json!({"ssh": ["--x"], "svc": []});
@@ -74,7 +75,7 @@ async fn without_volcanos_kinds_the_other_controller_runs_and_they_are_found_whe
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_api_server_that_is_away_for_minutes_costs_no_newest_run_and_no_second_one() {
+async fn after_an_outage_of_the_api_server_the_newest_run_starts_exactly_once() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.start();

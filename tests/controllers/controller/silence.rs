@@ -32,7 +32,7 @@ async fn two_at_work() -> World {
 }
 
 #[tokio::test(start_paused = true)]
-async fn while_the_watch_of_jobs_is_silent_what_is_safe_goes_on_and_a_minute_after_all_does() {
+async fn while_the_watch_of_jobs_is_silent_safe_runs_start_and_the_rest_follow_a_minute_after() {
     let world = two_at_work().await;
     world.silence(Silent::JobWatches);
     world.pass_until("2026-03-01T10:15:30Z").await;
@@ -51,7 +51,7 @@ async fn while_the_watch_of_jobs_is_silent_what_is_safe_goes_on_and_a_minute_aft
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_everything_was_silent_all_is_caught_up_within_a_minute() {
+async fn after_all_connections_were_silent_the_controller_catches_up_within_a_minute() {
     let world = two_at_work().await;
     world.silence(Silent::Everything);
     world.pass_until("2026-03-01T10:15:30Z").await;
@@ -76,7 +76,7 @@ async fn when_everything_was_silent_all_is_caught_up_within_a_minute() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_whose_watch_of_jobs_is_dead_for_good_asks_for_a_restart() {
+async fn a_permanently_dead_watch_of_jobs_fails_the_liveness_probe() {
     let world = two_at_work().await;
     world.silence(Silent::DeadlyJobWatches);
     world.sandbox.cut_watches();

@@ -1,5 +1,5 @@
-//! What the controllers do while they see less than there is: stale caches, a status that cannot be written, a wrong clock, and
-//! the death of the process in the middle. Each was found by somebody who tried to make them start a run twice, or never.
+//! Runs must start exactly once despite stale caches, a status that cannot be written, a wrong clock, or a crash during
+//! a reconcile.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::controller::apis::APIS;
 use crate::controller::world::{World, at, cronjob, cronjobs, jobs, volcano_cronjob, volcano_cronjobs, volcano_jobs};
 
 #[tokio::test(start_paused = true)]
-async fn a_cronjob_that_is_gone_unseen_starts_its_run_once_at_most() {
+async fn a_cronjob_that_is_deleted_behind_a_stale_cache_starts_its_run_at_most_once() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.create(&volcano_cronjob("v", "* * * * *", json!({}))).await;
@@ -35,7 +35,7 @@ async fn a_cronjob_that_is_gone_unseen_starts_its_run_once_at_most() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cronjob_made_anew_unseen_starts_each_run_once() {
+async fn a_cronjob_that_is_recreated_behind_a_stale_cache_starts_each_run_once() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.start();
@@ -104,7 +104,7 @@ async fn a_run_whose_job_vanishes_while_the_status_cannot_be_written_is_not_repe
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_whose_job_comes_and_goes_while_every_step_fails_is_not_repeated() {
+async fn a_run_whose_job_is_created_and_deleted_while_every_reconcile_fails_is_not_repeated() {
     let mut world = World::new("2026-03-01T09:59:30Z");
     world.create(&cronjob("k", "0 * * * *", json!({}))).await;
     world.create(&volcano_cronjob("v", "0 * * * *", json!({}))).await;
@@ -130,7 +130,7 @@ async fn a_run_whose_job_comes_and_goes_while_every_step_fails_is_not_repeated()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_status_refused_for_its_age_is_not_tried_again_on_the_same_copy() {
+async fn a_status_write_that_conflicts_is_not_retried_with_the_same_version() {
     let mut world = World::new("2026-03-01T09:59:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.create(&volcano_cronjob("v", "* * * * *", json!({}))).await;
@@ -166,7 +166,7 @@ async fn a_status_refused_for_its_age_is_not_tried_again_on_the_same_copy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_edit_under_a_wrong_clock_silences_nobody_once_the_clock_is_right() {
+async fn an_edit_under_a_wrong_clock_blocks_no_run_once_the_clock_is_right() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "0 0 1 1 *", json!({}))).await;
     world.start();
@@ -207,7 +207,7 @@ async fn a_job_watch_that_falls_silent_blocks_forbid_for_two_minutes_at_most() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_long_history_does_not_hold_up_what_is_due() {
+async fn a_long_history_does_not_delay_a_due_run() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({"successfulJobsHistoryLimit": 500}))).await;
     world.start();
@@ -228,7 +228,7 @@ async fn a_long_history_does_not_hold_up_what_is_due() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_killed_does_nothing_any_more() {
+async fn a_killed_controller_sends_no_more_requests() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;
     world.start();
@@ -240,7 +240,7 @@ async fn what_was_killed_does_nothing_any_more() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_came_and_went_while_the_watch_was_silent_does_not_stay_active() {
+async fn a_job_that_is_created_and_deleted_while_the_watch_is_silent_does_not_stay_active() {
     let mut world = World::new("2026-03-01T09:59:50Z");
     world.create(&cronjob("k", "0 * * * *", json!({}))).await;
     world.create(&volcano_cronjob("v", "0 * * * *", json!({}))).await;
@@ -266,7 +266,7 @@ async fn a_run_that_came_and_went_while_the_watch_was_silent_does_not_stay_activ
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_came_and_went_before_all_jobs_were_listed_anew_does_not_stay_active() {
+async fn a_job_that_is_created_and_deleted_before_a_relist_does_not_stay_active() {
     let mut world = World::new("2026-03-01T09:59:50Z");
     world.create(&cronjob("k", "0 * * * *", json!({}))).await;
     world.create(&volcano_cronjob("v", "0 * * * *", json!({}))).await;

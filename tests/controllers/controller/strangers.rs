@@ -1,4 +1,5 @@
-//! Answers that are not the API server's, but of a proxy between: what they say of objects is not believed, nor what they ask for without end.
+//! Responses from a proxy in front of the API server. The controller assumes nothing about objects from them, and
+//! limits the wait that they request.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ fn lost() -> Fault {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_strange_404_for_a_status_costs_neither_runs_nor_the_record() {
+async fn a_404_from_a_proxy_for_a_status_write_loses_neither_runs_nor_the_status() {
     for kind in kinds() {
         let mut world = World::new("2026-03-01T12:00:30Z");
         world.create(&(kind.make)("k", "* * * * *", json!({"successfulJobsHistoryLimit": 100}))).await;
@@ -32,7 +33,7 @@ async fn one_strange_404_for_a_status_costs_neither_runs_nor_the_record() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_strange_404_for_a_deletion_leaves_no_job_behind() {
+async fn a_404_from_a_proxy_for_a_deletion_leaves_no_job_behind() {
     let mut world = World::new("2026-03-01T12:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Replace"}))).await;
     world.start();
@@ -44,7 +45,7 @@ async fn one_strange_404_for_a_deletion_leaves_no_job_behind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_strange_404_for_a_watch_hides_nothing() {
+async fn a_404_from_a_proxy_for_a_watch_hides_nothing() {
     for kind in kinds() {
         let mut world = World::new("2026-03-01T12:00:30Z");
         world.create(&(kind.make)("forbid", "* * * * *", json!({"concurrencyPolicy": "Forbid"}))).await;
@@ -63,7 +64,7 @@ async fn one_strange_404_for_a_watch_hides_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wish_to_wait_for_a_day_makes_no_watch_deaf() {
+async fn a_retry_after_of_a_day_stops_no_watch() {
     for seconds in [86_400, u32::MAX] {
         let mut world = World::new("2026-03-01T12:00:30Z");
         world.start();
@@ -103,7 +104,7 @@ async fn while_a_proxy_hides_all_jobs_for_minutes_forbid_starts_no_second_one() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn good_answers_about_something_else_cost_no_run() {
+async fn successful_responses_with_another_object_cost_no_run() {
     for kind in kinds() {
         for policy in ["Allow", "Forbid", "Replace"] {
             let mut world = World::new("2026-03-01T12:00:30Z");

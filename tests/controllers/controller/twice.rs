@@ -1,5 +1,5 @@
-//! Runs that could start twice or too early: the process dies between the Job and its record, the record cannot be written or is
-//! seen late, the leader changes, or a watch repeats its events.
+//! Runs that could start twice or too early: the process crashes between the create and the status write, the status
+//! cannot be written or is seen late, the leader changes, or a watch repeats its events.
 
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ fn created(world: &World) -> (u64, u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_killed_between_the_job_and_its_record_leaves_one_run_and_a_record_in_the_end() {
+async fn a_crash_between_the_create_and_the_status_write_leaves_one_run_that_gets_recorded() {
     for policy in ["Allow", "Forbid"] {
         for back in ["2026-03-01T10:01:20Z", "2026-03-01T10:04:20Z"] {
             let mut world = World::new("2026-03-01T10:00:30Z");
@@ -115,7 +115,7 @@ async fn a_run_whose_job_a_webhook_gives_another_name_starts_once_and_is_known_b
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_record_that_fails_while_the_run_ends_delays_no_further_run() {
+async fn a_status_write_that_fails_while_the_run_ends_delays_no_further_run() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     let spec = json!({"concurrencyPolicy": "Forbid", "successfulJobsHistoryLimit": 1});
     world.create(&lasting(cronjob("k", "* * * * *", spec.clone()), "4s")).await;
@@ -149,7 +149,7 @@ async fn a_record_that_fails_while_the_run_ends_delays_no_further_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_recorded_does_not_start_again_however_often_everything_is_shown_anew() {
+async fn no_number_of_relists_repeats_a_recorded_run() {
     // Through the night in which Berlin's clocks go back.
     let mut world = World::new("2026-10-24T00:00:10Z");
     let mut objects = Vec::new();
@@ -216,7 +216,7 @@ async fn a_leader_cut_off_for_twenty_seconds_among_three_replicas_costs_no_secon
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resync_that_still_shows_the_old_record_starts_nothing_again() {
+async fn a_resync_that_still_shows_the_old_status_repeats_no_run() {
     let mut world = World::new("2026-03-01T08:59:30Z");
     // Nothing is kept, so that the name of the run is free again while the cache does not show its record.
     let spec = json!({"successfulJobsHistoryLimit": 0});
@@ -244,7 +244,7 @@ async fn a_resync_that_still_shows_the_old_record_starts_nothing_again() {
 
 #[tokio::test(start_paused = true)]
 #[ignore = "takes minutes; .ci/run includes it"]
-async fn a_thousand_runs_whose_own_echo_comes_before_their_record_start_once_each() {
+async fn a_thousand_runs_whose_job_events_arrive_before_their_status_start_once_each() {
     let mut world = World::new("2026-03-01T00:00:30Z");
     for (name, policy) in [("allow", "Allow"), ("forbid", "Forbid")] {
         world.create(&lasting(cronjob(name, "* * * * *", json!({"concurrencyPolicy": policy})), "10s")).await;

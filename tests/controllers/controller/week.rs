@@ -1,5 +1,5 @@
-//! The samples of `config/samples` over a week of virtual time, across the night in which New York's clocks go forward. Due
-//! instants and overlaps are computed here from scratch, without `schedule/` and without `reconcile/`.
+//! The samples of `config/samples` over a week of virtual time, across the night in which New York's clocks go forward.
+//! Scheduled times and overlaps are computed here, without `schedule/` and `reconcile/`.
 
 use std::path::Path;
 

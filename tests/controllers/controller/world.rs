@@ -1,4 +1,4 @@
-//! A world for tests: the sandbox's API server and the production controllers on one paused runtime.
+//! The fixture: the sandbox's API server and the production controllers on one paused runtime.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

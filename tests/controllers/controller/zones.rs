@@ -68,7 +68,7 @@ async fn an_old_schedule_with_its_own_zone_keeps_running_there_and_can_be_edited
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_begins_as_a_zone_and_is_none_is_told_of_and_hurts_nobody_else() {
+async fn an_invalid_zone_prefix_is_reported_and_affects_no_other_cronjob() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     let texts = ["TZ=", "TZ=0", "CRON_TZ=UTC", "TZ=TZ=TZ=", "TZ=Zone\t0 2 * * *"];
     for (number, text) in texts.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Pods are created, counted and given up; whatever dies in between, each is counted once.
+//! Creating, counting and deleting Pods. Each is counted once, wherever the process crashes.
 
 use std::sync::{Arc, Mutex};
 
@@ -43,7 +43,7 @@ async fn a_job_runs_its_pod_and_completes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_controller_that_restarts_between_all_steps_counts_each_pod_once() {
+async fn a_controller_that_restarts_between_all_reconciles_counts_each_pod_once() {
     let mut world = World::new();
     world.create("one", json!({"backoffLimit": 1})).await;
     world.settle().await;
@@ -106,7 +106,7 @@ async fn a_work_queue_that_had_a_success_is_complete_when_it_is_suspended() {
 
 /// More than may be created or recorded in one step.
 #[tokio::test(start_paused = true)]
-async fn more_pods_than_one_step_may_take_converge() {
+async fn a_job_with_more_pods_than_one_reconcile_handles_converges() {
     let world = World::without_wait_for_scheduler().await;
     world.create("many", json!({"parallelism": 700, "completions": 700, "backoffLimit": 100})).await;
     world.pass(20).await;
@@ -148,7 +148,7 @@ impl Tap for Pages {
 
 /// The Pods of a Job can be more than a process has memory for as the server tells them.
 #[tokio::test(start_paused = true)]
-async fn who_takes_over_lists_many_pods_page_by_page() {
+async fn a_new_leader_lists_many_pods_page_by_page() {
     let mut world = World::without_wait_for_scheduler().await;
     world.create("many", json!({"parallelism": 600, "completions": 600})).await;
     world.pass(20).await;
@@ -164,7 +164,7 @@ async fn who_takes_over_lists_many_pods_page_by_page() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pods_that_are_too_many_are_no_failures() {
+async fn surplus_pods_do_not_count_as_failures() {
     let world = World::new();
     world.create("wide", json!({"parallelism": 5, "completions": 10, "backoffLimit": 2})).await;
     world.settle().await;
@@ -180,7 +180,7 @@ async fn pods_that_are_too_many_are_no_failures() {
 
 /// The controller dies half way through the finalizers.
 #[tokio::test(start_paused = true)]
-async fn one_failure_among_successes_fails_the_job_whoever_counts_them() {
+async fn one_failure_among_successes_fails_the_job_whichever_process_counts_them() {
     let mut world = World::new();
     world.create("strict", json!({"parallelism": 10, "completions": 10, "backoffLimit": 0})).await;
     world.settle().await;
@@ -286,7 +286,7 @@ async fn a_job_that_is_deleted_while_no_controller_runs_frees_its_pods_later() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_of_the_same_name_begins_anew() {
+async fn a_job_that_is_recreated_under_its_name_starts_from_zero() {
     let world = World::new();
     for round in 0..3 {
         world.create("again", json!({"backoffLimit": 5})).await;
@@ -302,7 +302,7 @@ async fn a_job_of_the_same_name_begins_anew() {
 
 /// A Pod of the Job before was on its way when its name was taken anew.
 #[tokio::test(start_paused = true)]
-async fn a_job_waits_for_no_pod_of_the_one_before() {
+async fn a_job_waits_for_no_pod_of_an_earlier_job_of_its_name() {
     let world = World::new();
     let slow = Fault::new(Action::DelayAnswer(seconds(4))).on(Verb::Create).resource("", "pods").times(1);
     world.sandbox.faults().install(slow);

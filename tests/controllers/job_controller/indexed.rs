@@ -1,4 +1,4 @@
-//! Jobs with indexes: names, text of the indexes, elastic ones, and indexes that fail by themselves.
+//! Indexed Jobs: Pod names, the format of index sets, elastic Jobs, and failures of single indexes.
 
 use serde_json::json;
 

@@ -1,4 +1,5 @@
-//! Suspended and resumed, managed by others, adopted and released, deleted after its end, refused and unreadable.
+//! Suspension, other managers, adopting and releasing Pods, the TTL, rejected requests, and Jobs that cannot be
+//! decoded.
 
 use cronjob_controller::cluster::{Election, RateLimit, Timing};
 use cronjob_controller::controllers::{REGISTRY, Registration};
@@ -64,7 +65,7 @@ async fn a_template_that_is_changed_with_the_resumption_is_the_one_that_runs() {
 
 /// What a Pod may use is changed while suspended; where a Pod is replaced only once it ended, no new one starts beside an old one.
 #[tokio::test(start_paused = true)]
-async fn resources_that_are_changed_while_suspended_are_those_of_the_pods_made_since() {
+async fn resources_that_are_changed_during_a_suspension_apply_to_later_pods() {
     let world = World::new();
     let sized = |cpu: &str| {
         let containers = json!([{"name": "c", "image": "i", "resources": {"requests": {"cpu": cpu}}}]);
@@ -132,7 +133,7 @@ async fn beside_the_built_in_controller_only_marked_jobs_are_ours() {
 
 /// Recreated under the same name with another manager, while a step of the old one was queued.
 #[tokio::test(start_paused = true)]
-async fn a_name_that_changes_its_manager_changes_hands() {
+async fn a_job_that_is_recreated_with_another_manager_belongs_to_that_manager() {
     let world = World::new();
     world.create("hand", json!({})).await;
     world.settle().await;
@@ -150,7 +151,7 @@ async fn a_name_that_changes_its_manager_changes_hands() {
 
 /// The same while a step of the old one is under way.
 #[tokio::test(start_paused = true)]
-async fn a_name_that_changes_hands_during_a_step_leaves_no_actor() {
+async fn a_name_that_passes_to_another_manager_during_a_reconcile_leaves_no_actor() {
     let world = World::new();
     let slow = Fault::new(Action::DelayAnswer(seconds(4))).on(Verb::Create).resource("", "pods").times(1);
     world.sandbox.faults().install(slow);
@@ -226,7 +227,7 @@ async fn adopts_only_what_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_is_deleted_so_long_after_its_end() {
+async fn a_finished_job_is_deleted_after_its_ttl() {
     let world = World::new();
     world.create("ttl", json!({"ttlSecondsAfterFinished": 60})).await;
     world.create("kept", json!({})).await;
@@ -249,7 +250,7 @@ async fn a_job_is_deleted_so_long_after_its_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_job_whose_time_to_live_is_taken_back_stays_and_costs_nothing() {
+async fn a_job_whose_ttl_is_removed_stays_and_costs_no_request() {
     let world = World::new();
     world.create("kept", json!({"ttlSecondsAfterFinished": 60})).await;
     world.settle().await;
@@ -267,7 +268,7 @@ async fn a_job_whose_time_to_live_is_taken_back_stays_and_costs_nothing() {
 
 /// For want of a right or by a policy; thousands of such Jobs may stand.
 #[tokio::test(start_paused = true)]
-async fn jobs_that_may_not_be_deleted_cost_hardly_a_request_and_go_once_they_may() {
+async fn forbidden_deletions_of_jobs_are_retried_rarely_and_succeed_once_allowed() {
     let world = World::new();
     let forbidden = Fault::refuse(403, None).on(Verb::Delete).resource("batch", "jobs");
     let fault = world.sandbox.faults().install(forbidden);
@@ -285,7 +286,7 @@ async fn jobs_that_may_not_be_deleted_cost_hardly_a_request_and_go_once_they_may
 
 /// A proxy that has lost its way to the server knows no Pods.
 #[tokio::test(start_paused = true)]
-async fn while_all_pods_are_hidden_for_minutes_none_is_made_again() {
+async fn while_all_pods_are_hidden_for_minutes_none_is_created_again() {
     let world = World::new();
     world.create("hidden", json!({"parallelism": 3, "completions": 3})).await;
     world.settle().await;
@@ -303,7 +304,7 @@ async fn while_all_pods_are_hidden_for_minutes_none_is_made_again() {
 
 /// The Job's own events are late; one Pod is enough.
 #[tokio::test(start_paused = true)]
-async fn a_cache_of_jobs_that_is_behind_makes_no_second_pod() {
+async fn a_stale_cache_of_jobs_causes_no_second_pod() {
     for succeeds in [true, false] {
         let world = World::new();
         world.create("late", json!({"backoffLimit": 0})).await;
@@ -326,7 +327,7 @@ async fn a_cache_of_jobs_that_is_behind_makes_no_second_pod() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cache_of_pods_that_is_behind_makes_no_second_pod() {
+async fn a_stale_cache_of_pods_causes_no_second_pod() {
     let mut world = World::new();
     world.sandbox.hold_cache(pods(), Hold { until: Release::Told, lists: false });
     world.create("late", json!({"parallelism": 3, "completions": 3})).await;
@@ -340,7 +341,7 @@ async fn a_cache_of_pods_that_is_behind_makes_no_second_pod() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_server_refuses_is_said_and_tried_again_by_slow_start() {
+async fn a_rejected_pod_is_reported_and_retried_with_slow_start() {
     let world = World::new();
     let fault = world.sandbox.faults().install(Fault::refuse(500, None).on(Verb::Create).resource("", "pods"));
     let job = world.create("quota", json!({"parallelism": 50, "completions": 50})).await;
@@ -402,7 +403,7 @@ async fn unreadable_job_speaks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pod_that_was_being_deleted_goes_with_its_unreadable_job() {
+async fn a_terminating_pod_is_removed_with_its_undecodable_job() {
     let world = World::new();
     let mut odd = world.create("odd", json!({"parallelism": 1})).await;
     world.settle().await;
@@ -444,7 +445,7 @@ async fn jobs_of_cronjobs_can_be_handed_to_the_job_controller() {
 
 /// The watch of Pods is out from before a Pod is made until after it has gone: by an outage, or for a proxy that has lost its way.
 #[tokio::test(start_paused = true)]
-async fn a_pod_that_came_and_went_unseen_keeps_no_job_from_ending() {
+async fn a_pod_that_is_created_and_deleted_unseen_keeps_no_job_from_ending() {
     for code in [500, 404] {
         let world = World::new();
         // Whoever has just taken over lists Pods before it makes any.

@@ -1,4 +1,4 @@
-//! With nodes that run Pods, as `sandbox --job-controller` has them: Jobs from their creation to their end.
+//! Jobs from their creation to their end, on the simulated nodes of `sandbox --job-controller`.
 
 use serde_json::json;
 
@@ -51,7 +51,7 @@ async fn pods_of_a_job_that_fails_are_stopped_before_it_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn deleted_jobs_take_their_running_pods_along() {
+async fn deleting_a_job_deletes_its_running_pods() {
     let world = World::with_nodes();
     for name in ["a", "b"] {
         world.try_create(&annotated(name, "hang", json!({"parallelism": 2}))).await.unwrap();

@@ -1,4 +1,4 @@
-//! What a failure means, and when a Pod is replaced.
+//! Pod failure policies, deadlines and the replacement policy.
 
 use serde_json::{Value, json};
 
@@ -33,7 +33,7 @@ async fn a_rule_fails_the_job_at_once() {
 
 /// The verdict outlives the Pod that caused it, and the process.
 #[tokio::test(start_paused = true)]
-async fn a_verdict_outlives_the_pod_and_the_process() {
+async fn the_outcome_of_a_rule_outlasts_the_pod_and_a_restart() {
     let mut world = World::new();
     let held = json!({"metadata": {"finalizers": ["acme.io/held"]}, "spec": {"restartPolicy": "Never",
         "containers": [{"name": "c", "image": "i"}]}});
@@ -100,7 +100,7 @@ async fn a_rule_fails_an_index_at_once() {
 
 /// When a Pod that is being deleted is replaced.
 #[tokio::test(start_paused = true)]
-async fn a_pod_that_goes_is_replaced_at_once_or_when_it_ended() {
+async fn a_terminating_pod_is_replaced_at_once_or_when_it_has_ended() {
     for (policy, while_going, after) in
         [("TerminatingOrFailed", [2, 0, 2, 2], [2, 0, 2, 0]), ("Failed", [0, 0, 0, 2], [2, 0, 2, 0])]
     {

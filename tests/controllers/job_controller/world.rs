@@ -1,5 +1,5 @@
-//! A world for tests of the Job controller: the sandbox's API server and the production controllers on one paused runtime. Nodes are
-//! played by the test itself, by statuses of Pods, or by the sandbox's stand-in for them.
+//! The fixture of the Job controller's tests: the sandbox's API server and the production controllers on one paused
+//! runtime. Either the test writes the statuses of Pods, or the sandbox's simulated nodes do.
 
 use std::time::Duration;
 

@@ -87,7 +87,7 @@ impl Subject for Jobs {
 }
 
 #[test]
-fn no_seed_makes_it_miscount_a_pod() {
+fn no_seed_miscounts_a_pod() {
     seeds::run_as_wished::<Jobs>();
 }
 

@@ -1,4 +1,4 @@
-//! The users of a cluster: the Jobs they make, and what they do to them and their Pods.
+//! The users of a cluster: the Jobs that they create, and what they do to those and their Pods.
 
 use serde_json::{Value, json};
 

@@ -109,7 +109,7 @@ async fn nothing_differs_when_the_watches_break_in_between() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn while_the_server_refuses_watches_nothing_is_judged() {
+async fn while_the_server_rejects_watches_nothing_is_judged() {
     let mut world = World::new(START);
     world.create(&cronjob("cj", "* * * * *", json!({}))).await;
     world.start();
@@ -133,7 +133,7 @@ async fn while_the_server_refuses_watches_nothing_is_judged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outage_of_the_server_piles_nothing_up_and_no_run_is_told_as_not_started() {
+async fn an_outage_of_the_server_piles_nothing_up_and_no_run_is_reported_as_not_started() {
     let mut world = World::new(START);
     world.create(&cronjob("cj", "* * * * *", json!({}))).await;
     world.start();
@@ -176,7 +176,7 @@ async fn twenty_thousand_due_at_once_are_judged_and_leave_nothing_behind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_only_a_write_shows_is_told_as_not_started_and_not_as_anything_else() {
+async fn a_failure_that_only_a_write_shows_is_reported_only_as_not_started() {
     let mut world = World::new(START);
     for number in 0..5 {
         world.create(&cronjob(&format!("cj-{number}"), "* * * * *", json!({}))).await;

@@ -1,4 +1,4 @@
-//! Shadow mode beside a controller in charge: the sandbox's server, paused time, and peers that do right and wrong.
+//! Shadow mode on the sandbox in paused time, beside correct and faulty controllers.
 
 mod beside;
 mod common;

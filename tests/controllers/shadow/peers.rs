@@ -1,4 +1,5 @@
-//! A peer that does right, that skips, that starts elsewhere, that is late, that deletes and keeps wrongly.
+//! A controller in charge that is correct, skips a run, starts one at another time or late, or deletes or keeps the
+//! wrong Jobs.
 
 use std::time::Duration;
 
@@ -43,7 +44,7 @@ async fn a_run_that_is_started_in_time_agrees() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_is_not_started_is_told_once_the_next_has_come_and_does_not_echo() {
+async fn a_run_that_is_not_started_is_reported_once_after_the_next_one() {
     let (world, watcher) = scene(json!({})).await;
     let peer = Peer { world: &world, volcano: false };
     pass_until(&world, SECOND, -2).await;
@@ -70,7 +71,7 @@ async fn a_run_that_is_not_started_is_told_once_the_next_has_come_and_does_not_e
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_of_another_minute_is_told_as_elsewhere() {
+async fn a_run_of_another_minute_is_reported_as_elsewhere() {
     let (world, watcher) = scene(json!({})).await;
     let peer = Peer { world: &world, volcano: false };
     pass_until(&world, FIRST, 1).await;
@@ -86,7 +87,7 @@ async fn a_run_of_another_minute_is_told_as_elsewhere() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_run_beside_the_right_one_is_told_as_started() {
+async fn a_second_run_beside_the_right_one_is_reported_as_started() {
     let (world, watcher) = scene(json!({})).await;
     let peer = Peer { world: &world, volcano: false };
     pass_until(&world, FIRST, 1).await;
@@ -102,7 +103,7 @@ async fn a_second_run_beside_the_right_one_is_told_as_started() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn runs_that_come_and_go_while_the_shadow_alone_is_cut_off_are_not_missed() {
+async fn jobs_that_are_created_and_deleted_while_only_the_shadow_is_cut_off_are_not_missed() {
     let (world, watcher) = scene(json!({"successfulJobsHistoryLimit": 0})).await;
     let peer = Peer { world: &world, volcano: false };
     let refusal = Fault::refuse(503, None).on(Verb::List).on(Verb::Watch);
@@ -129,7 +130,7 @@ async fn runs_that_come_and_go_while_the_shadow_alone_is_cut_off_are_not_missed(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_came_and_went_unseen_before_a_new_list_is_not_missed() {
+async fn a_job_that_is_created_and_deleted_before_a_relist_is_not_missed() {
     let (world, watcher) = scene(json!({})).await;
     let (peer, sandbox) = (Peer { world: &world, volcano: false }, &world.sandbox);
     pass_until(&world, FIRST, 1).await;
@@ -169,7 +170,7 @@ async fn changes_too_fast_to_follow_turn_no_old_job_into_a_new_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_that_comes_late_is_told_apart_from_one_that_does_not_come() {
+async fn a_late_run_is_distinguished_from_one_that_never_starts() {
     let (world, watcher) = scene(json!({})).await;
     let peer = Peer { world: &world, volcano: false };
     pass_until(&world, FIRST, 29).await;
@@ -193,7 +194,7 @@ async fn a_run_that_comes_late_is_told_apart_from_one_that_does_not_come() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deletion_that_we_would_not_make_is_told() {
+async fn a_deletion_that_we_would_not_make_is_reported() {
     let (world, watcher) = scene(json!({})).await;
     let peer = Peer { world: &world, volcano: false };
     pass_until(&world, FIRST, 1).await;
@@ -242,7 +243,7 @@ async fn history_is_judged_on_what_is_deleted_and_on_what_is_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replace_is_judged_on_the_job_that_makes_room() {
+async fn replace_is_judged_on_the_job_that_is_replaced() {
     let (world, watcher) = scene(json!({"concurrencyPolicy": "Replace"})).await;
     let peer = Peer { world: &world, volcano: false };
     pass_until(&world, FIRST, 1).await;
@@ -290,7 +291,7 @@ async fn a_run_held_up_by_forbid_may_start_when_the_slot_is_free() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn edits_about_the_time_of_an_instant_are_no_differences() {
+async fn edits_close_to_a_scheduled_time_are_no_differences() {
     let (world, watcher) = scene(json!({})).await;
     let peer = Peer { world: &world, volcano: false };
     // Suspended just before, or just after and not seen by the peer in time.
@@ -311,7 +312,7 @@ async fn edits_about_the_time_of_an_instant_are_no_differences() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn jobs_that_go_by_themselves_or_with_their_cronjob_are_no_differences() {
+async fn jobs_that_expire_or_are_deleted_with_their_cronjob_are_no_differences() {
     let mut object = cronjob("ttl", "* * * * *", json!({}));
     object["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = json!(0);
     let world = World::new(START);
@@ -333,7 +334,7 @@ async fn jobs_that_go_by_themselves_or_with_their_cronjob_are_no_differences() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn jobs_made_by_hand_are_nobodys_runs() {
+async fn jobs_created_by_hand_are_not_judged_as_runs() {
     let (world, watcher) = scene(json!({})).await;
     let peer = Peer { world: &world, volcano: false };
     let mut manual = peer.job("cj", FIRST);

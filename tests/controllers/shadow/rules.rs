@@ -1,4 +1,4 @@
-//! Every deviation rule that can show in Jobs and deletions is named where the peer, for its reason, does otherwise.
+//! Where upstream creates or deletes other Jobs because of a deviation rule, shadow mode names that rule.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ impl Scene {
 }
 
 #[tokio::test(start_paused = true)]
-async fn deadline_zero_is_never_started_by_the_peers() {
+async fn deadline_zero_is_never_started_upstream() {
     for volcano in [false, true] {
         let scene = Scene::minutely(volcano, json!({"startingDeadlineSeconds": 0})).await;
         scene.pass_until(THIRD, 20).await;
@@ -65,14 +65,14 @@ async fn deadline_zero_is_never_started_by_the_peers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn deadline_saturates_where_the_peers_overflow() {
+async fn deadline_saturates_where_upstream_overflows() {
     let scene = Scene::minutely(false, json!({"startingDeadlineSeconds": 9_223_372_037_i64})).await;
     scene.pass_until(SECOND, 20).await;
     scene.shows(Difference::NotStarted, Rule::DeadlineSaturates).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_keeps_anchor_where_the_peers_move_it() {
+async fn every_keeps_anchor_where_upstream_moves_it() {
     // Never, as the window is shorter than the step.
     let scene = Scene::new(false, START, "@every 1m", json!({"startingDeadlineSeconds": 30})).await;
     scene.pass_until(THIRD, 20).await;
@@ -92,7 +92,7 @@ async fn every_keeps_anchor_where_the_peers_move_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn exact_newest_where_the_peers_estimate_jumps_past_it() {
+async fn exact_newest_where_the_upstream_estimate_jumps_past_it() {
     let scene = Scene::new(false, "2026-03-01T00:00:30Z", "0,1 0 * * *", json!({"concurrencyPolicy": "Forbid"})).await;
     scene.pass_until("2026-03-01T00:01:00Z", 1).await;
     let held = scene.peer().run("cj", "2026-03-01T00:01:00Z").await;
@@ -104,7 +104,7 @@ async fn exact_newest_where_the_peers_estimate_jumps_past_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn foreign_requeues_where_the_peer_sleeps_after_a_taken_name() {
+async fn foreign_requeues_where_upstream_does_not_requeue_after_a_taken_name() {
     let scene = Scene::minutely(false, json!({})).await;
     let mut foreign = scene.peer().job("cj", FIRST);
     foreign["metadata"]["ownerReferences"] = json!([]);
@@ -117,7 +117,7 @@ async fn foreign_requeues_where_the_peer_sleeps_after_a_taken_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn status_always_written_where_volcano_sleeps_after_a_failed_write() {
+async fn status_always_written_where_volcano_does_not_requeue_after_a_failed_write() {
     let scene = Scene::minutely(true, json!({})).await;
     scene.pass_until(FIRST, 1).await;
     scene.peer().start("cj", FIRST).await;
@@ -145,7 +145,7 @@ async fn snapshot_iteration_where_volcano_loses_its_place() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn same_name_other_uid_holds_the_peers_slot_for_ever() {
+async fn same_name_other_uid_blocks_upstream_for_ever() {
     let scene = Scene::minutely(false, json!({"concurrencyPolicy": "Forbid"})).await;
     scene.pass_until(FIRST, 1).await;
     let name = scene.peer().run("cj", FIRST).await;
@@ -202,7 +202,7 @@ async fn own_run_recorded_is_not_started_twice() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn edit_floor_holds_back_what_the_new_schedule_had_before() {
+async fn edit_floor_skips_times_from_before_the_edit() {
     for volcano in [false, true] {
         let scene = Scene::new(volcano, START, "0 0 1 1 *", json!({})).await;
         scene.pass_until(FIRST, 20).await;
@@ -246,7 +246,7 @@ async fn owner_by_uid_keeps_the_jobs_of_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn terminated_is_failed_and_goes_with_history() {
+async fn terminated_is_failed_and_the_history_limit_applies() {
     let scene = Scene::minutely(true, json!({"failedJobsHistoryLimit": 0})).await;
     scene.pass_until(FIRST, 1).await;
     let name = scene.peer().run("cj", FIRST).await;
@@ -257,7 +257,7 @@ async fn terminated_is_failed_and_goes_with_history() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stuck_walk_where_the_peers_search_stands_still() {
+async fn stuck_walk_where_the_upstream_search_does_not_advance() {
     let spec = json!({"timeZone": "Pacific/Chatham"});
     let scene = Scene::new(false, "2026-04-04T14:00:00Z", "50 3 * * *", spec).await;
     scene.pass_until("2026-04-04T14:05:00Z", 1).await;
@@ -291,7 +291,7 @@ const WITHOUT_JOBS: [Rule; 16] = [
 ];
 
 #[test]
-fn every_other_rule_has_a_scene_here() {
+fn every_other_rule_has_a_test_here() {
     let scenes = include_str!("rules.rs");
     for rule in Rule::ALL {
         let named = scenes.contains(&format!("async fn {}", rule.name().replace('-', "_")));

@@ -1,4 +1,4 @@
-//! The gates, and what follows when they are open.
+//! The conditions for starting a run, and its creation.
 
 use chrono::SecondsFormat;
 use cronjob_controller::reconcile::Rule;

@@ -1,5 +1,5 @@
-//! The differences between the sandbox and the real server that stay, each with its reason. `docs/development/internals.md` says the same
-//! to users.
+//! The accepted differences between the sandbox and a real API server, each with its reason.
+//! `docs/development/internals.md` describes them too.
 
 use super::compare::Difference;
 use crate::support::pattern::fits;

@@ -1,4 +1,4 @@
-//! Answers in their normal form, and the files that keep them.
+//! Normalized responses, and the files that store them.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Where two answers differ.
+//! Where two responses differ.
 
 use std::fmt;
 

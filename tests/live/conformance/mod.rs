@@ -1,8 +1,9 @@
-//! The sandbox beside the real kube-apiserver: the same scripts of requests (`scripts/`) against both, answers compared.
+//! Sends the same scripts of requests (`scripts/`) to the sandbox and to a real kube-apiserver, and compares the
+//! responses.
 //!
-//! What the real server says is kept in `golden/`, so that the sandbox is compared without it. With it (see
-//! `tests/controlplane/build`) a second test asks whether it still says so; `CRONJOB_RECORD_CONFORMANCE=1` writes the files
-//! anew. Differences that stay are listed in `allowed.rs`, each with its reason; one that is not seen any more fails.
+//! `golden/` holds the real server's responses, so comparing the sandbox needs no control plane. A second test checks
+//! the recordings against the real server, and `CRONJOB_RECORD_CONFORMANCE=1` rewrites them. `allowed.rs` lists the
+//! accepted differences; one that no longer occurs fails the test.
 
 mod allowed;
 mod answer;
@@ -20,7 +21,7 @@ use servers::{Real, Sandboxed};
 const RECORD: &str = "CRONJOB_RECORD_CONFORMANCE";
 
 #[tokio::test(start_paused = true)]
-async fn the_sandbox_answers_as_the_real_server_does() {
+async fn the_sandbox_responds_as_the_real_server_does() {
     let mut allowances = Allowances::new();
     let mut faults = Vec::new();
     let mut steps = 0;
@@ -45,7 +46,7 @@ async fn the_sandbox_answers_as_the_real_server_does() {
 }
 
 #[tokio::test]
-async fn the_recorded_answers_are_what_the_real_server_says() {
+async fn the_recorded_responses_are_those_of_the_real_server() {
     let test = "conformance";
     let Some(plane) = ControlPlane::start(test, Options::default()).await else { return };
     let definitions = concat!(env!("CARGO_MANIFEST_DIR"), "/config/crd");

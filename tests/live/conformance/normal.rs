@@ -1,7 +1,7 @@
-//! The normal form of answers: what differs from run to run gets a name instead of a value.
+//! Normalizes responses: a value that differs between runs is replaced with a name.
 //!
-//! Uids and the versions of objects are numbered in the order in which they are first seen, so that it still shows whether
-//! two are equal. Versions of lists and bookmarks say how far the server has come, which is nobody's business.
+//! Uids and the versions of objects are numbered in the order of their first appearance, so equal ones stay equal. The
+//! versions of lists and bookmarks depend on the server's other writes, and are not compared.
 
 use serde_json::{Map, Value};
 

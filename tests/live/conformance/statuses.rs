@@ -1,5 +1,5 @@
-//! Statuses of Jobs drawn at random, written to both servers: what the real one refuses the sandbox refuses, in the same words, and what it
-//! takes the sandbox takes. So a status that our Job controller may write in a test on the sandbox is one that a cluster takes.
+//! Writes random Job statuses to both servers, which must accept the same ones and reject the others with the same
+//! message. So a cluster accepts any status that our Job controller can write on the sandbox.
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

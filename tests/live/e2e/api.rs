@@ -1,4 +1,4 @@
-//! The APIs: paths, and what their controllers say, word for word as users match on it.
+//! The paths of both APIs, and the exact event messages of their controllers, on which users match.
 
 use chrono::{DateTime, Utc};
 

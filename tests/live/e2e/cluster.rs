@@ -1,4 +1,4 @@
-//! What a scenario may ask of the cluster it plays on. Everything else it does as a user does: by requests.
+//! What a scenario needs from its cluster, besides API requests.
 
 use std::time::Duration;
 

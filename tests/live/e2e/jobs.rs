@@ -1,4 +1,4 @@
-//! A scenario's hands on the Jobs that our Job controller runs: their Pods, which it lets run and end as nodes do, and what users see.
+//! Helpers for scenarios of our Job controller: they run and end Pods as a kubelet would, and read what users see.
 
 use std::sync::Mutex;
 

@@ -1,7 +1,7 @@
 //! The scenarios, written once, on the sandbox under paused time and on the real control plane.
 //!
-//! Each is one row of `suite::SCENARIOS`, with a name, and has a namespace of its own. `CRONJOB_E2E=NAME,NAME` plays only these,
-//! `CRONJOB_E2E=help` prints the names. All rows of a run share one cluster and go at the same time.
+//! Each is a named row of `suite::SCENARIOS`, and has its own namespace. `CRONJOB_E2E=NAME,NAME` selects some, and
+//! `CRONJOB_E2E=help` prints the names. All scenarios share one cluster and run concurrently.
 
 mod api;
 mod cluster;

@@ -1,6 +1,6 @@
-//! The real control plane, in real time: etcd, kube-apiserver and kube-controller-manager (its cronjob controller off), a stand-in
-//! kubelet, and the binary under test as it stands in `deploy/install.yaml` with the component `jobs`: its flags, its service account, its
-//! rights. The built-in Job controller runs beside it and leaves it the Jobs that name it.
+//! The real control plane, in real time: etcd, kube-apiserver, kube-controller-manager without its CronJob controller,
+//! and a fake kubelet. The binary under test has the flags, service account and permissions of `deploy/install.yaml`
+//! with the component `jobs`. The built-in Job controller runs the Jobs that do not name ours.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Where one scenario plays: a namespace of a cluster, and the hands and eyes of a user in it.
+//! The namespace of one scenario, and the requests that a user sends in it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! The table of scenarios, and how they are played.
+//! The table of scenarios, and their runner.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
-//! What the API server wrote down of each replica's requests: nobody writes while another holds the Lease.
+//! Checks in the API server's audit log that no replica writes while another holds the Lease.
 //!
-//! Each replica is a user of its own, so the audit log tells them apart. A tenure lasts from the arrival of a claim until the answer to
-//! the next holder's claim or to the own release; the server's clock orders everything.
+//! Each replica is a separate user. A tenure lasts from the arrival of a claim until the response to its release or to
+//! the next holder's claim. All times are the server's.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

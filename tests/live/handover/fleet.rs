@@ -1,4 +1,4 @@
-//! The replicas: processes of the binary, each with its own line to the server, and the Lease that they take turns on.
+//! The replicas, as processes with a connection each to the API server, and their Lease.
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,

@@ -1,4 +1,4 @@
-//! What should be started, and what was: every Job that ever existed, whatever became of it.
+//! The runs that should start, and every Job that ever existed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

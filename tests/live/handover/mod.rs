@@ -1,8 +1,8 @@
-//! Three replicas as processes on a real control plane, and what happens to them: the leader is killed, told to end, stopped for
-//! longer than its lease, cut off from the server, again and again. Whatever happens, each due instant has one Job.
+//! Three replicas as processes on a real control plane. The leader is repeatedly killed, sent SIGTERM, stopped for
+//! longer than its lease, or cut off from the API server. Each scheduled time must get exactly one Job.
 //!
-//! `HANDOVERS` is how many hand-overs to make (12 if not set, 100 for the long run), `HANDOVER_SEED` repeats the choices of an
-//! earlier run. Needs the programs of tests/controlplane; without them it names itself as skipped.
+//! `HANDOVERS` is the number of failovers (12 by default, 100 for the long run). `HANDOVER_SEED` repeats the choices of
+//! an earlier run.
 
 mod audit;
 mod fleet;

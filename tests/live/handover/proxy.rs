@@ -1,4 +1,4 @@
-//! The line between one replica and the server, which can be frozen or cut.
+//! The connection between one replica and the API server, which can be frozen or cut.
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,

@@ -1,4 +1,4 @@
-//! The hand-overs, counted.
+//! The statistics of the failovers.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

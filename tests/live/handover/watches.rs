@@ -1,4 +1,4 @@
-//! A watch that goes on until its task is dropped: every object of a kind, as the administrator sees it.
+//! An administrator's watch of every object of a kind, which runs until its task is dropped.
 
 use std::fmt::Debug;
 use std::time::Duration;

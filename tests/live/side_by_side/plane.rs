@@ -1,4 +1,4 @@
-//! One control plane with a controller under comparison, and what its watches have told.
+//! One control plane with a controller under comparison, and the events of its watches.
 
 use std::process::Command;
 use std::sync::{Arc, Mutex};

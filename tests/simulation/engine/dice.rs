@@ -1,4 +1,5 @@
-//! Random numbers of one purpose, from the seed and the purpose's name: what one part draws does not change what another draws.
+//! A random stream for one purpose, derived from the seed and the purpose's name, so that streams do not affect each
+//! other.
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

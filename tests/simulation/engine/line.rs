@@ -1,4 +1,5 @@
-//! The way of one replica to the server, which may be held, cut, or shut for ever; and the fuse that kills it at one of its writes.
+//! The connection of one replica to the API server, which can be held, cut or closed, and the trigger that kills the
+//! replica at one of its writes.
 
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};

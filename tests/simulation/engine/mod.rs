@@ -1,7 +1,6 @@
-//! The engine of simulations: replicas of the production `Manager` in virtual time, users, troubles, and a record of all that happens. What
-//! users make and do there, which controllers run, and what must come of it, a [`Subject`] says. Everything is drawn from one seed.
-//!
-//! Two test crates stand on it: `tests/simulation` and, with `#[path]`, `tests/controllers/job_simulation`.
+//! The simulation engine: replicas of the production `Manager` in virtual time, users, faults, and a record of all that
+//! happens. A [`Subject`] supplies the users' actions, the controllers and the oracle. Everything is drawn from one
+//! seed.
 
 #![allow(dead_code, unused_imports, reason = "each test crate uses its part")]
 

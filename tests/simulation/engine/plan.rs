@@ -1,5 +1,5 @@
-//! What a run consists of, drawn from its seed before it begins: the replicas, the objects, and every action with its time. So a
-//! run can be told, repeated, and made smaller.
+//! The plan of a run, drawn from its seed in advance: the replicas, the objects, and every action with its time. A plan
+//! can be printed, repeated and shrunk.
 
 use std::time::Duration;
 

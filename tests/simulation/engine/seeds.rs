@@ -1,4 +1,4 @@
-//! Runs seeds as the environment wishes, tells what is wrong, and finds out what it takes.
+//! Runs the seeds that the environment selects, reports violations, and shrinks failing plans.
 
 use std::hash::Hasher;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! What many runs came to, as a table.
+//! The totals of many runs, as a table.
 
 use std::collections::BTreeMap;
 use std::fmt;

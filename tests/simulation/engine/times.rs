@@ -1,4 +1,4 @@
-//! What holds for everybody at a moment of the history: what the clocks show, who leads, and whether everything must be right.
+//! The global state at one time in the history: the clocks, the leader, and whether the period is fault-free.
 
 use std::ops::Range;
 

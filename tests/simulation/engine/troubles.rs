@@ -1,4 +1,4 @@
-//! What goes wrong, drawn from the seed. Each seed has its own mixture: about half of the kinds occur in it, each with its own weight.
+//! The faults, drawn from the seed. Each seed has about half of the kinds, each with its own weight.
 
 use super::dice::Dice;
 use super::plan::{HOUR, MINUTE, Ms, SECOND};

@@ -1,4 +1,4 @@
-//! The versions of one object, as far back as somebody may still have seen them.
+//! The versions of one object, as far back as a stale cache may still hold them.
 
 use super::plan::Ms;
 

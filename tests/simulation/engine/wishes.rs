@@ -1,7 +1,7 @@
-//! Which seeds a run takes and for how long, as the environment wishes.
+//! Reads the seeds and the length of a run from the environment.
 //!
-//! Invariant: a wish that cannot be met as it stands is an error that names the variable and what it accepts; none is ignored, and
-//! none leads to a run that looks at nothing.
+//! An invalid value is an error that names the variable and what it accepts. None is ignored, and none leads to an
+//! empty run.
 
 use std::ffi::OsStr;
 use std::fmt;
@@ -76,7 +76,7 @@ fn parse_hours(text: &OsStr) -> Result<u64, String> {
 }
 
 #[test]
-fn seeds_and_hours_are_taken_as_wished() {
+fn seeds_and_hours_come_from_the_environment() {
     let parse = |seeds: Option<&str>, hours: Option<&str>| {
         let wish = Wish::parse(seeds.map(OsStr::new), hours.map(OsStr::new)).unwrap();
         (wish.seeds.iter().collect::<Vec<_>>(), wish.hours)
@@ -89,7 +89,7 @@ fn seeds_and_hours_are_taken_as_wished() {
 }
 
 #[test]
-fn a_wish_that_cannot_be_met_says_what_would_do() {
+fn an_invalid_variable_is_reported_with_the_values_that_it_accepts() {
     for text in ["", "5", "..", "5..", "..5", "5..5", "10..5", "-1..5", "a..b", "1..=5", "0..99999999999999999999"] {
         let said = Wish::parse(Some(OsStr::new(text)), None).unwrap_err();
         assert!(said.starts_with(&format!("SIM_SEEDS={text} is not A..B")), "{said}");

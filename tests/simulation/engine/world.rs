@@ -1,4 +1,4 @@
-//! The stage of a run: the server, the replicas, their clocks; and the users' way to the server.
+//! The API server, the replicas and their clocks, and the users' client.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What is in the Jobs that replicas send: what the CronJob's template says, and who made them.
+//! The Jobs that replicas create must have their CronJob's template and name their creator.
 
 use chrono::{DateTime, FixedOffset, SecondsFormat};
 use cronjob_controller::sandbox::call::Verb;

@@ -1,11 +1,10 @@
-//! The oracle: knows from the history of a run what had to happen, and says where something else did.
+//! The oracle derives from the history of a run what had to happen, and reports violations.
 //!
-//! It shares no code with `reconcile/`. Of `schedule/` it uses next and newest instants, which the golden vectors hold. Its
-//! judgement is exact where all is calm: a while after the last trouble. Within a trouble whatever somebody may still have seen
-//! since it began excuses what they do, and nothing is owed; what never may be, may not be there either.
+//! It shares no code with `reconcile/`. From `schedule/` it uses only the next and the newest scheduled time, which the
+//! golden vectors check. It is exact in a fault-free period, which begins a while after the last fault. During a fault
+//! it checks only safety, and accepts an action if any version of the object since the fault began justifies it.
 //!
-//! What the controllers write about themselves (`status`) is not believed: each time in it must be that of a Job that stood in the
-//! store.
+//! It does not trust the `status`: each time in it must be that of a Job that existed.
 
 mod content;
 mod crons;

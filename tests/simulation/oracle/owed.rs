@@ -1,4 +1,4 @@
-//! What must come true by itself while all is calm: the conditions of a CronJob, each of which may be wrong only for a moment.
+//! The conditions that a CronJob must reach in a fault-free period. Each may be false only briefly.
 
 use super::facts::{End, Job, Policy, Wall, job_name, newest, next};
 use super::scene::{Cron, Key, Scene};

@@ -1,5 +1,5 @@
-//! What stands on the stage at a moment of the history: CronJobs with their versions, Jobs, replicas, who leads, and whether
-//! everything must be right.
+//! The state at one time in the history: CronJobs with their versions, Jobs, replicas, the leader, and whether the
+//! period is fault-free.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What the processes say of CronJobs, and the events of it that reach the server.
+//! The events that replicas emit about CronJobs, and those that reach the API server.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -226,7 +226,7 @@ async fn an_invalid_cronjob_gets_a_minute_for_the_objects_that_are_applied_with_
 }
 
 #[tokio::test(start_paused = true)]
-async fn chat_hears_of_no_problem_whose_end_the_next_leader_could_not_announce() {
+async fn chat_gets_no_problem_whose_end_the_next_leader_could_not_announce() {
     let mut scene = Scene::new(Mode::Adopted, BATCH, failing(BATCH, DAILY)).await;
     scene.until("08:00:02").await;
     scene.fail_writes(503);

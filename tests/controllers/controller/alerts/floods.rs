@@ -44,7 +44,7 @@ async fn a_problem_that_returns_flaps_until_three_runs_in_a_row_have_succeeded()
 }
 
 #[tokio::test(start_paused = true)]
-async fn chat_is_reminded_only_of_news_and_a_restart_repeats_nothing() {
+async fn chat_is_reminded_only_after_a_change_and_a_restart_repeats_nothing() {
     for (schedule, messages) in [(DAILY, 1), ("*/10 * * * *", 3)] {
         let mut scene = Scene::new(Mode::Adopted, BATCH, failing(BATCH, schedule)).await;
         scene.until("08:25:00").await;

@@ -105,7 +105,7 @@ async fn the_first_write_keeps_clear_of_the_next_scheduled_time() {
 
 /// Woken, the other controller would start the run of 08:10, which has passed under the old schedule.
 #[tokio::test(start_paused = true)]
-async fn an_edit_of_the_schedule_wakes_no_controller_and_raises_no_alarm() {
+async fn an_edit_of_the_schedule_triggers_no_other_controller_and_raises_no_alarm() {
     for api in APIS {
         let mut scene = Scene::observed(api, "0 12 * * *", json!({})).await;
         scene.until("08:20:00").await;

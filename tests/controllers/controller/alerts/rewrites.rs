@@ -114,7 +114,7 @@ async fn a_wait_for_an_upstream_that_never_ends_is_announced_after_a_day() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn chat_hears_that_a_deletion_ended_the_incident() {
+async fn chat_is_notified_when_a_deletion_ends_the_incident() {
     for (mode, api) in every_setting() {
         for is_created_again in [false, true] {
             let mut scene = Scene::new(mode, api, failing(api, DAILY)).await;

@@ -1,3 +1,5 @@
+//! The annotation `after`: runs that wait for another CronJob.
+
 use std::sync::Arc;
 
 use cronjob_controller::controllers::CronJobScope;

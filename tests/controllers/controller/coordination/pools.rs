@@ -1,3 +1,5 @@
+//! The annotation `pool`: runs that wait for a slot.
+
 use std::time::Duration;
 
 use cronjob_controller::sandbox::call::Verb;

@@ -1,4 +1,4 @@
-//! The Pods that replicas make.
+//! The Pods that replicas create.
 
 use super::Oracle;
 use super::job::Job;

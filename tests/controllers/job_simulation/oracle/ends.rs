@@ -1,4 +1,4 @@
-//! The end of a Job: one, for a reason that the Pods in the store bear out, and for good.
+//! A Job gets one terminal condition, which its Pods justify and which never changes.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
-//! The oracle: knows from the history of Jobs and Pods in the store what had to happen, and says where something else did.
+//! The oracle derives from the stored history of Jobs and Pods what had to happen, and reports violations.
 //!
-//! It shares no code with `jobs/`. What never may be is judged at every version of every object; what is owed, a while after the last
-//! thing that happened to a Job, where all is calm.
+//! It shares no code with `jobs/`. It checks safety at every version of every object. It checks liveness in fault-free
+//! periods, a while after the last change of a Job.
 
 mod counting;
 mod creations;

@@ -1,4 +1,4 @@
-//! What must be right once nothing has happened to a Job for a while and all is calm.
+//! What must hold once a Job has been unchanged for a while in a fault-free period.
 
 use super::PATIENCE;
 use super::ends::{deadline, expiry};

@@ -1,4 +1,4 @@
-//! What stands on the stage at a moment of the history, and what every Pod of a Job came to.
+//! The Jobs and Pods at one time in the history, and the outcome of each Pod.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,12 +1,11 @@
-//! Each right of the manifest is needed: one after the other is taken away, and a scenario fails for it.
+//! Each RBAC permission of the manifests is needed: the test removes one at a time, and a scenario must then fail.
 //!
-//! Invariants
-//! - Rights are those that the roles bound to the controllers' service account grant, read from `deploy/install.yaml` and the component
-//!   `jobs`. One that has no row in [`table::NEEDED_BY`] fails the test, and so does a row without its right.
-//! - In each round the roles are written anew, whole, less one right; the server is asked until it says so.
-//! - A round counts only if the controllers were refused for that very right, so that a slow machine proves nothing.
+//! - The permissions are those of the controllers' service account in `deploy/install.yaml` and the component `jobs`.
+//!   Each must have a row in [`table::NEEDED_BY`], and each row must have its permission.
+//! - Each round rewrites the roles without one permission, and waits until the API server denies it.
+//! - A round counts only if the controllers were denied that very permission, so a timeout on a slow machine does not.
 //!
-//! The server has no streamed lists, like those of older releases: with them, `list` is never sent.
+//! The server has streaming lists turned off, because with them `list` is never sent.
 
 mod rights;
 mod table;
@@ -42,7 +41,7 @@ const IMPATIENCE: Duration = Duration::from_secs(6);
 const FLAGS: &[&str] = &["--feature-gates=WatchList=false"];
 
 #[test]
-fn every_right_has_its_scenario() {
+fn every_permission_has_its_scenario() {
     let granted: BTreeSet<Right> = Roles::of_the_manifest().rights().into_iter().collect();
     let listed: BTreeSet<Right> = NEEDED_BY.iter().map(Need::right).collect();
     let (useless, missing) = (granted.difference(&listed), listed.difference(&granted));
@@ -53,7 +52,7 @@ fn every_right_has_its_scenario() {
 }
 
 #[tokio::test]
-async fn without_any_one_right_a_scenario_fails() {
+async fn without_any_one_permission_a_scenario_fails() {
     let lanes = (0..LANES).map(async |lane| {
         let needs: Vec<&Need> = NEEDED_BY.iter().skip(lane).step_by(LANES).collect();
         let Some(plane) = Plane::start("rbac", FLAGS).await else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! Which scenario needs which right.
+//! Which scenario needs which permission.
 
 use http::Method;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! CronJobs and namespaces that go.
+//! CronJobs and namespaces that are deleted.
 
 use anyhow::ensure;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! What others made, and what others do to what is ours.
+//! Jobs that other clients create, and changes that they make to ours.
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Schedules and zones that make no sense.
+//! Invalid schedules and time zones.
 
 use anyhow::ensure;
 use serde_json::json;

@@ -1,7 +1,7 @@
-//! The scenarios. Each is played on a stage of its own and waits only for what it names.
+//! The scenarios. Each has its own `Stage`, and waits only for what it names.
 //!
-//! How they save time: a CronJob that was suspended and is resumed has one run due at once (`Stage::create_overdue`). Schedules
-//! name minutes, so that nothing else becomes due while the scenario lasts.
+//! To save time, `Stage::create_overdue` resumes a suspended CronJob, which makes one run due at once. Schedules name
+//! single minutes, so that no other run becomes due during the scenario.
 
 pub(crate) mod annotations;
 pub(crate) mod change;

@@ -1,4 +1,4 @@
-//! The Job is what the template says, to the last field, also where nobody here knows the field.
+//! The Job has every field of its template, including those that this controller does not know.
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};

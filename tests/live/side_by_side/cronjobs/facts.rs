@@ -1,4 +1,5 @@
-//! What is written down of a CronJob. Minutes are counted from that of the start, as Jobs are named by it: `zero`.
+//! The compared facts of a CronJob. Job names depend on the minute, so minutes are counted from that of the start,
+//! `zero`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What is written down of a Job and its Pods.
+//! The compared facts of a Job and its Pods.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
-//! The Job controllers: the same Jobs, the same edits, and Pods that come to the same ends. No kubelet runs; the script writes what one
-//! would.
+//! Both Job controllers get the same Jobs, edits and Pod outcomes. The script writes what a kubelet would.
 //!
-//! Compared are the Pods that came, went and are left, the events, the status and the metadata of each Job, without uids, versions, times
-//! and random ends of names. Every case goes its way as soon as its controller lets it, so that nobody must be as fast as the other.
+//! The test compares the created, deleted and remaining Pods, and the events, status and metadata of each Job, without
+//! uids, versions, times and random suffixes. Each case advances when its controller is ready, so speed is not
+//! compared.
 
 mod cases;
 mod facts;

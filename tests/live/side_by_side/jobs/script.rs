@@ -1,4 +1,4 @@
-//! What happens to a Job, step by step. A step first waits for what it is about.
+//! What happens to a Job, step by step. Each step first waits for the object that it changes.
 
 use chrono::SecondsFormat;
 use cronjob_controller::model::WallTime;

@@ -1,5 +1,5 @@
-//! The fourteen cases about Jobs that a cluster must pass to be called Kubernetes, with the Jobs of the original: `[sig-apps] Job ...
-//! [Conformance]` in 1.36.
+//! The fourteen Job cases of the Kubernetes conformance suite, with its Jobs: `[sig-apps] Job ... [Conformance]` in
+//! 1.36.
 
 use anyhow::ensure;
 use cronjob_controller::jobs::names::{COMPLETION_INDEX, COMPLETION_INDEX_VARIABLE};

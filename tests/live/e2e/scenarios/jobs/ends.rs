@@ -1,4 +1,4 @@
-//! How Jobs end whose Pods take their time, and those that others have edited.
+//! How a Job ends if its Pods stop slowly, or if another client has edited it.
 
 use anyhow::ensure;
 use serde_json::json;

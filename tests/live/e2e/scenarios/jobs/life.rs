@@ -1,4 +1,4 @@
-//! Jobs that are suspended, resized, created anew, removed after their end, and started by a CronJob.
+//! Jobs that are suspended, resized, recreated, deleted after their TTL, and started by a CronJob.
 
 use anyhow::ensure;
 use cronjob_controller::jobs::names::MANAGED_BY_US;

@@ -1,4 +1,5 @@
-//! What the status says of Pods while some run, some failed and some are on their way out; the server refuses numbers that contradict each other.
+//! The Pod counts in the status while Pods run, fail and terminate. The API server rejects counts that contradict each
+//! other.
 
 use anyhow::ensure;
 use serde_json::{Value, json};
