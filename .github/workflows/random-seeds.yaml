@@ -16,12 +16,12 @@ jobs:
         with:
           go-version-file: tests/controlplane/go.mod
           cache-dependency-path: tests/controlplane/go.sum
-      - run: tests/controlplane/build
       - name: Choose seeds
         run: |
           seed=$SRANDOM
           printf '%s\n' "PROPTEST_RNG_SEED=$seed" "HANDOVER_SEED=$seed" "SIM_SEEDS=$seed..$((seed + 50))" SIM_HOURS=2 |
             tee -a "$GITHUB_ENV" "$GITHUB_STEP_SUMMARY"
-      - run: cargo test --locked --no-fail-fast -- --include-ignored
+      # Some tests and installations need root.
+      - run: sudo -E env "PATH=$PATH" "HOME=$HOME" .ci/run controlplane promtool alertmanager browser tests
         env:
           SIM_SHRINK: "1"

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{bail, ensure};
 use cronjob_controller::cluster::{Clients, Protocol, Timing, clients, load_config};
 use kube::Client;
 use serde_json::json;
@@ -59,8 +59,7 @@ impl Server {
                 (Kind::Sandbox(process), kubeconfig)
             }
             Choice::Real => {
-                let plane = ControlPlane::start("the benchmark", Options::without_accounts()).await;
-                let plane = plane.context("--server real needs etcd, kube-apiserver and kubectl")?;
+                let plane = ControlPlane::start(Options::without_accounts()).await;
                 let kubeconfig = plane.admin_kubeconfig();
                 (Kind::Real(Box::new(plane)), kubeconfig)
             }

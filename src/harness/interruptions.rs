@@ -207,6 +207,7 @@ impl World {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recovers_from_any_single_interruption_in_three_runs() {
     for (flavor, policy) in FLAVORS.into_iter().flat_map(|flavor| POLICIES.map(|policy| (flavor, policy))) {
         for ((annotations, requested), outcome) in
@@ -260,6 +261,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4_000))]
 
     #[test]
+    #[ignore = "slow"]
     fn recovers_from_any_number_of_interruptions_with_lagging_caches(
         flavor in prop::sample::select(&FLAVORS[..]),
         policy in prop::sample::select(&POLICIES[..]),

@@ -447,6 +447,7 @@ mod tests {
 
     /// With a linear search for each item, this test would take minutes.
     #[test]
+    #[ignore = "slow"]
     fn lists_of_a_hundred_thousand_items_are_merged() {
         const MANY: usize = 100_000;
         let names = |from: usize| (from..from + MANY).map(|number| format!("V{number}"));

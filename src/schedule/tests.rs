@@ -86,6 +86,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn missed_since_agrees_with_visiting_each_scheduled_time(
         (zone, now) in any_zone_and_time(),
         text in any_text(),

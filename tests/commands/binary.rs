@@ -12,12 +12,9 @@ fn next_says_when_a_schedule_starts_in_its_zone_and_in_utc() {
 }
 
 /// A root directory with the program and the libraries that the linker wants for it, and nothing else: no zone data, like an image
-/// from scratch. `None` after the test has named itself as skipped.
+/// from scratch.
 #[cfg(target_os = "linux")]
-fn bare_root(test: &str) -> Option<tempfile::TempDir> {
-    if !crate::support::skip::may_change_root(test) {
-        return None;
-    }
+fn bare_root() -> tempfile::TempDir {
     let (folder, program) = (tempfile::tempdir().unwrap(), env!("CARGO_BIN_EXE_cronjob-controller"));
     std::fs::copy(program, folder.path().join("cronjob-controller")).unwrap();
     let linked = text(&std::process::Command::new("ldd").arg(program).output().unwrap().stdout);
@@ -26,15 +23,28 @@ fn bare_root(test: &str) -> Option<tempfile::TempDir> {
         std::fs::create_dir_all(place.parent().unwrap()).unwrap();
         std::fs::copy(library, place).unwrap();
     }
-    Some(folder)
+    folder
+}
+
+/// `chroot`, which other users than root can run only in a user namespace.
+#[cfg(target_os = "linux")]
+fn chroot() -> std::process::Command {
+    let is_root = std::process::Command::new("id").arg("-u").output().unwrap().stdout == b"0\n";
+    if is_root {
+        return std::process::Command::new("chroot");
+    }
+    let mut command = std::process::Command::new("unshare");
+    command.args(["--map-root-user", "chroot"]);
+    command
 }
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "needs root or user namespaces"]
 fn zones_are_known_without_zone_data_and_an_unknown_one_affects_only_its_cronjob() {
-    let Some(folder) = bare_root("zones_are_known_where_there_is_no_zone_data") else { return };
+    let folder = bare_root();
     let next = |zone: &str| {
-        let mut command = std::process::Command::new("chroot");
+        let mut command = chroot();
         command.arg(folder.path()).args([
             "/cronjob-controller",
             "next",

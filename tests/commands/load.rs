@@ -26,6 +26,7 @@ fn the_runs_of_a_burst_are_counted_on_the_server() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn memory_is_read_from_the_kernel_also_during_a_relist() {
     let report = measure(&["memory", "--cronjobs=20", "--history=1", "--run-history", "--length=1"]);
     for row in ["steady, MiB", "peak while listing anew, MiB"] {
@@ -34,6 +35,7 @@ fn memory_is_read_from_the_kernel_also_during_a_relist() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn memory_is_measured_with_the_pods_of_finished_jobs() {
     let report = measure(&["memory", "--cronjobs=20", "--history=3", "--job-controller", "--length=1"]);
     assert!(report["tables"]["idle"]["steady, MiB"]["measured"].as_f64().unwrap() > 1.0, "{report:#}");

@@ -81,6 +81,7 @@ async fn a_job_ends_after_its_time_and_not_before() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn hundreds_of_jobs_end_the_same_way_in_every_run() {
     let options = RunnerOptions {
         spread: Duration::from_secs(3600),

@@ -5,16 +5,13 @@ use std::time::Duration;
 use crate::support::controlplane::{ControlPlane, Options};
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn a_control_plane_serves_its_release_and_leaves_nothing_behind() {
-    let Some(mut plane) = ControlPlane::start("controlplane", Options::default()).await else { return };
+    let mut plane = ControlPlane::start(Options::default()).await;
     let version = plane.kubectl_ok(&["version", "-o", "json"]);
     let version: serde_json::Value = serde_json::from_str(&version).unwrap();
     assert_eq!(version["clientVersion"]["gitVersion"], version["serverVersion"]["gitVersion"], "{version}");
-    let Some(()) =
-        plane.start_controller_manager("controlplane", "namespace-controller,garbage-collector-controller", &[])
-    else {
-        return;
-    };
+    plane.start_controller_manager("namespace-controller,garbage-collector-controller", &[]);
     plane.kubectl_ok(&["create", "namespace", "short-lived"]);
     plane.kubectl_ok(&["delete", "namespace", "short-lived", "--timeout=60s"]);
     let (folder, server) = (plane.path(""), plane.server.clone());

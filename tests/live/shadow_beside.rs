@@ -13,7 +13,6 @@ use cronjob_controller::clock::Clock;
 use serde_json::{Value, json};
 use tokio_util::task::TaskTracker;
 
-const TEST: &str = "shadow_beside";
 const OVERLAY: &str = "deploy/kustomize/overlays/shadow";
 const ACCOUNT: &str = "cronjob-controller-shadow";
 
@@ -89,6 +88,7 @@ async fn wait(what: &str, limit: Duration, mut done: impl FnMut() -> bool) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn the_built_in_controller_differs_by_named_rules_alone_and_is_only_watched() {
     turns::take(Load::Timed);
     let folder = tempfile::tempdir().unwrap();
@@ -100,8 +100,8 @@ async fn the_built_in_controller_differs_by_named_rules_alone_and_is_only_watche
         format!("--audit-log-path={}", audit.display()),
         "--audit-log-mode=blocking".to_owned(),
     ];
-    let Some(mut plane) = ControlPlane::start(TEST, Options { apiserver }).await else { return };
-    let Some(()) = plane.start_controller_manager(TEST, PEER, &[]) else { return };
+    let mut plane = ControlPlane::start(Options { apiserver }).await;
+    plane.start_controller_manager(PEER, &[]);
     let overlay = Path::new(env!("CARGO_MANIFEST_DIR")).join(OVERLAY);
     plane.kubectl_ok(&["apply", "-k", overlay.to_str().unwrap()]);
     let running = TaskTracker::new().spawn(kubelet::run(plane.client().await));

@@ -78,8 +78,9 @@ fn create_resumed_job(plane: &ControlPlane) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[ignore = "needs a control plane"]
 async fn cronjobs_and_jobs_run_on_this_release() {
-    let Some(mut plane) = ControlPlane::start("versions", Options::without_accounts()).await else { return };
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
     let client = plane.client().await;
     println!("kube-apiserver {}", client.apiserver_version().await.unwrap().git_version);
     TaskTracker::new().spawn(kubelet::run(client));
@@ -128,9 +129,10 @@ async fn cronjobs_and_jobs_run_on_this_release() {
 
 /// Adoption relies on this behavior, which the API does not promise.
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn the_built_in_controller_starts_no_run_of_an_adopted_cronjob() {
     const BUILT_IN: &str = "kube-controller-manager";
-    let Some(mut plane) = ControlPlane::start("parked", Options::without_accounts()).await else { return };
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
     let kubeconfig = plane.admin_kubeconfig();
     let command = |args: &[&str]| {
         let output = crate::support::process::binary().env("KUBECONFIG", &kubeconfig).args(args).output().unwrap();
@@ -138,7 +140,7 @@ async fn the_built_in_controller_starts_no_run_of_an_adopted_cronjob() {
     };
     let (job, _) = plane.create_overdue_cronjob("parked");
     command(&["adopt", "parked", "--force"]);
-    let Some(()) = plane.start_controller_manager("parked", "cronjob", &[]) else { return };
+    plane.start_controller_manager("cronjob", &[]);
     // The controller prunes the entry in each reconcile. The second round proves that the first reconcile has ended.
     for _ in 0..2 {
         plane

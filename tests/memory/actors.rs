@@ -101,6 +101,7 @@ fn noon() -> WallTime {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn an_idle_actor_costs_less_than_a_kibibyte_after_ten_events() {
     if !crate::alone() {
         return;

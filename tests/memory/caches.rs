@@ -203,6 +203,7 @@ async fn check(streams_lists: bool) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn streamed_lists_stay_within_the_documented_sizes() {
     if crate::alone() {
         check(true).await;
@@ -210,6 +211,7 @@ async fn streamed_lists_stay_within_the_documented_sizes() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn paged_lists_stay_within_the_documented_sizes() {
     if crate::alone() {
         check(false).await;

@@ -27,7 +27,8 @@ fn alone() -> bool {
     let test = std::thread::current();
     let mut command = Command::new(std::env::current_exe().unwrap());
     // With one thread, the harness does not wake up and allocate while the test runs.
-    command.args([test.name().unwrap(), "--exact", "--nocapture", "--test-threads=1"]).env(ALONE, "1");
+    command.args([test.name().unwrap(), "--exact", "--include-ignored", "--nocapture", "--test-threads=1"]);
+    command.env(ALONE, "1");
     let output = command.output().unwrap();
     let stdout = String::from_utf8_lossy(&output.stdout);
     print!("{stdout}");

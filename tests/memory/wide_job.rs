@@ -70,6 +70,7 @@ async fn allocated_for(count: usize) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn four_times_the_pods_of_one_job_cost_four_times_as_much() {
     if crate::alone() {
         let (narrow, wide) = (allocated_for(750).await, allocated_for(3000).await);

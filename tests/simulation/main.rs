@@ -1,7 +1,7 @@
-//! Nothing lost, nothing twice: the production controllers in a simulated world that is out to make them fail, judged by an
-//! oracle that shares no code with their decisions. docs/development/simulation.md says how to read and repeat a run.
+//! The production controllers must neither lose nor repeat a run under injected faults. The oracle shares no code with
+//! their decisions. docs/development/simulation.md explains how to read and repeat a run.
 //!
-//! `SIM_SEEDS=A..B SIM_HOURS=H cargo test --release --test simulation -- --nocapture` chooses seeds and length.
+//! `SIM_SEEDS=A..B SIM_HOURS=H cargo test --release --test simulation -- --ignored --nocapture` chooses the seeds.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
@@ -51,7 +51,7 @@ impl Subject for CronJobs {
     const RECORDED: &'static [&'static str] = &["cronjobs", "jobs", "namespaces", "resourcequotas", "leases", "events"];
     const COUNTS: [(&'static str, &'static str); 3] =
         [("due", "runs due"), ("started", "started"), ("skipped", "rightly skipped")];
-    const COMMAND: &'static str = "cargo test --release --test simulation -- --nocapture";
+    const COMMAND: &'static str = "cargo test --release --test simulation -- --ignored --nocapture";
 
     fn setting(seed: u64) -> Setting {
         let mut run_options = RunOptions::default();
@@ -127,11 +127,13 @@ fn job_facts(value: &Value) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_seed_loses_or_repeats_a_run() {
     seeds::run_as_wished::<CronJobs>();
 }
 
 #[test]
+#[ignore = "slow"]
 fn regression_seeds_pass() {
     seeds::check_regressions::<CronJobs>(&[
         (2697, 24), // A run started twice after the response to its creation was lost.
@@ -148,6 +150,7 @@ fn regression_seeds_pass() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_seed_repeats_byte_for_byte() {
     // Each of these showed two traces while who waits was woken in a random order.
     seeds::check_repetition::<CronJobs>(&[0, 6, 9, 10]);

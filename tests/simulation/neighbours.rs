@@ -220,6 +220,7 @@ fn tolerance(limit: Limit) -> Duration {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_quiet_namespace_starts_its_runs_as_it_does_alone() {
     let mut violations = Vec::new();
     for seed in 0..7 {

@@ -152,6 +152,7 @@ async fn run(seed: u64) -> Findings {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn no_create_is_sent_that_its_owner_no_longer_asks_for() {
     for seed in 0..6 {
         let Findings { creates, violations } = run(seed).await;

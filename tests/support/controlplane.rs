@@ -55,13 +55,9 @@ pub(crate) struct ControlPlane {
 }
 
 impl ControlPlane {
-    /// Starts one and waits until it is ready; `None` after `test` has named itself as skipped for want of the programs.
-    pub(crate) async fn start(test: &str, options: Options) -> Option<Self> {
-        let programs = Programs {
-            etcd: find(test, "etcd")?,
-            apiserver: find(test, "kube-apiserver")?,
-            kubectl: find(test, "kubectl")?,
-        };
+    /// Starts one and waits until it is ready.
+    pub(crate) async fn start(options: Options) -> Self {
+        let programs = Programs { etcd: find("etcd"), apiserver: find("kube-apiserver"), kubectl: find("kubectl") };
         turns::take(Load::Busy);
         let _starting = turns::starting().await;
         let folder = tempfile::Builder::new().prefix("controlplane-").tempdir().unwrap().keep();
@@ -82,7 +78,7 @@ impl ControlPlane {
         this.start_etcd_and_server();
         this.kubeconfig("admin", "admin", Some("system:masters"));
         this.ready().await;
-        Some(this)
+        this
     }
 
     /// Ends etcd and kube-apiserver, lets `change` do what it likes with the folder of etcd's data, and starts both again where they were.
@@ -135,9 +131,8 @@ impl ControlPlane {
     }
 
     /// Starts the real kube-controller-manager with `controllers` (the value of its flag) and further `flags`.
-    /// `None` after `test` has named itself as skipped.
-    pub(crate) fn start_controller_manager(&mut self, test: &str, controllers: &str, flags: &[&str]) -> Option<()> {
-        let program = find(test, "kube-controller-manager")?;
+    pub(crate) fn start_controller_manager(&mut self, controllers: &str, flags: &[&str]) {
+        let program = find("kube-controller-manager");
         // Each controller as its own service account, as in a cluster: with its rights and under the server's fairness.
         let kubeconfig = self.kubeconfig("kcm", "system:kube-controller-manager", None);
         let mut command = Command::new(program);
@@ -153,7 +148,6 @@ impl ControlPlane {
             format!("--root-ca-file={}", self.path("ca.crt").display()),
         ]);
         self.spawn("kube-controller-manager", command.args(flags));
-        Some(())
     }
 
     /// Writes a kubeconfig of `user`, who proves himself by certificate. The user of `admin` is in system:masters.

@@ -12,7 +12,6 @@ pub(crate) mod process;
 pub(crate) mod request;
 pub(crate) mod scheduler;
 pub(crate) mod setup;
-pub(crate) mod skip;
 pub(crate) mod turns;
 pub(crate) mod watch;
 pub(crate) mod web;

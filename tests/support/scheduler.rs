@@ -11,10 +11,9 @@ use super::controlplane::ControlPlane;
 use super::request::request;
 
 impl ControlPlane {
-    /// Starts kube-scheduler with a rate limit of `qps` and twice that burst. Its own default is 50. Returns `None`
-    /// after `test` has named itself as skipped.
-    pub(crate) fn start_scheduler(&mut self, test: &str, qps: usize) -> Option<()> {
-        let program = find(test, "kube-scheduler")?;
+    /// Starts kube-scheduler with a rate limit of `qps` and twice that burst. Its own default is 50.
+    pub(crate) fn start_scheduler(&mut self, qps: usize) {
+        let program = find("kube-scheduler");
         let kubeconfig = self.kubeconfig("scheduler", "system:kube-scheduler", None);
         let configuration = json!({
             "apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration",
@@ -24,7 +23,6 @@ impl ControlPlane {
         let path = self.path("scheduler.json");
         std::fs::write(&path, configuration.to_string()).unwrap();
         self.spawn("kube-scheduler", Command::new(program).args(["--secure-port=0", "--config"]).arg(path));
-        Some(())
     }
 }
 

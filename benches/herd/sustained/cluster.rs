@@ -25,7 +25,6 @@ use super::ledger::Observer;
 use super::receiver::Receiver;
 use super::record::{Minute, OTHERS, OURS};
 
-const WHO: &str = "the benchmark";
 const CONTROLLERS: &str = "cronjob-controller,job-controller,garbage-collector-controller";
 const UNTHROTTLED: [&str; 5] = [
     "--kube-api-qps=1000000",
@@ -59,14 +58,13 @@ pub(super) struct Sample {
 impl Cluster {
     /// Returns when the garbage collector works and our first replica leads.
     pub(super) async fn start(args: &Args, subject: Subject, rate: usize) -> anyhow::Result<Self> {
-        let plane = ControlPlane::start(WHO, Options::without_accounts()).await;
-        let mut plane = plane.context("`sustained` needs etcd, kube-apiserver and kubectl")?;
+        let mut plane = ControlPlane::start(Options::without_accounts()).await;
         let flags: &[&str] = if subject == Subject::Unthrottled { &UNTHROTTLED } else { &[] };
-        plane.start_controller_manager(WHO, CONTROLLERS, flags).context("`sustained` needs kube-controller-manager")?;
+        plane.start_controller_manager(CONTROLLERS, flags);
         let names = ["etcd", "kube-apiserver", "kube-controller-manager"].map(str::to_owned);
         let processes = names.into_iter().zip(plane.pids()).collect();
         let mut this = Self { admin: plane.client().await, plane, processes, receiver: Receiver::start().await? };
-        this.plane.start_scheduler(WHO, args.sustained.scheduler_qps).context("`sustained` needs kube-scheduler")?;
+        this.plane.start_scheduler(args.sustained.scheduler_qps);
         this.processes.extend(this.plane.pids().last().map(|pid| ("kube-scheduler".to_owned(), *pid)));
         let nodes = 1 + (rate + OTHERS).div_ceil(RUNS_PER_NODE);
         let create = |number| create_node(this.admin.clone(), format!("node-{number}")).map(Ok);

@@ -86,6 +86,7 @@ async fn fast_writes_of_another_kind_or_namespace_do_not_raise_the_limit() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_serial_webhook_for_some_namespaces_never_times_out() {
     for (fast_namespaces, fast_ms, writes) in
         [20, 200, 2000].into_iter().flat_map(|count| [(count, 2, 1), (count, 20, 1), (count, 100, 1), (count, 5, 3)])

@@ -75,6 +75,7 @@ async fn output_that_the_receiver_may_not_see_is_neither_shown_nor_compared() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn an_outage_of_an_hour_gives_at_most_ten_posts() {
     // The seconds between two CronJobs of 500: all due together, within five minutes, and spread over the hour.
     for gap_ms in [0, 600, 7200] {

@@ -1,5 +1,5 @@
 //! A test against a real Alertmanager process on the loopback interface, which forwards its alerts to a webhook that
-//! the test serves. It is skipped if the program is not installed.
+//! the test serves.
 
 use std::process::Stdio;
 
@@ -8,13 +8,7 @@ use tokio::process::Command;
 use super::loopback::{Secret, Server};
 use super::*;
 
-#[path = "../../../tests/support/skip.rs"]
-#[expect(dead_code, reason = "the integration tests use the rest")]
-mod skip;
-
 const PROGRAM: &str = "prometheus-alertmanager";
-/// If set to 1, the test fails instead of being skipped.
-const REQUIRE: &str = "CRONJOB_REQUIRE_ALERTMANAGER";
 
 /// Link templates that Go's URL parser, and so Alertmanager, would reject if they were sent as written.
 const ODD_LINKS: [&str; 3] =
@@ -32,6 +26,7 @@ fn forwarded(webhook: &Server, name: &str, status: &str) -> Option<Value> {
 }
 
 #[tokio::test]
+#[ignore = "needs Alertmanager"]
 async fn an_alert_fires_with_its_cause_and_the_next_leader_resolves_it() {
     let (webhook, folder) = (Server::accepting().await, Secret::new());
     let routing = json!({
@@ -42,13 +37,8 @@ async fn an_alert_fires_with_its_cause_and_the_next_leader_resolves_it() {
     command.arg("--config.file").arg(folder.write("config.yml", &routing.to_string()));
     command.arg("--storage.path").arg(folder.path("data"));
     command.args(["--web.listen-address=127.0.0.1:0", "--cluster.listen-address="]).stdout(Stdio::null());
-    let _process = match command.stderr(std::fs::File::create(folder.path("log")).unwrap()).kill_on_drop(true).spawn() {
-        Ok(process) => process,
-        Err(error) => {
-            assert!(std::env::var(REQUIRE).as_deref() != Ok("1"), "{REQUIRE} is set, but {PROGRAM}: {error}");
-            return skip::skip("notify::tests::real_alertmanager", &format!("cannot start {PROGRAM}: {error}"));
-        }
-    };
+    let process = command.stderr(std::fs::File::create(folder.path("log")).unwrap()).kill_on_drop(true).spawn();
+    let _process = process.unwrap_or_else(|error| panic!("cannot start {PROGRAM}: {error}"));
     eventually("Alertmanager listens", async || {
         let log = std::fs::read_to_string(folder.path("log")).unwrap();
         assert!(!log.to_lowercase().contains("level=error"), "{log}");

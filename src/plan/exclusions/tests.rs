@@ -211,6 +211,7 @@ fn naive() -> impl Strategy<Value = Naive> {
 
 proptest! {
     #[test]
+    #[ignore = "slow"]
     fn merged_rules_exclude_what_the_entries_do(
         rules in prop::collection::vec(naive(), 1..12),
         starts in prop::collection::vec(day(), 3),

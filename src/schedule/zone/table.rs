@@ -275,6 +275,7 @@ mod tests {
 
     /// chrono-tz is an independent check, because it compiles the IANA source files itself.
     #[test]
+    #[ignore = "slow"]
     fn offsets_from_1970_to_2099_are_those_of_chrono_tz() {
         let differ = |tz: &chrono_tz::Tz| {
             let table = table(tz.name());

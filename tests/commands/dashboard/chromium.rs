@@ -10,21 +10,19 @@ use serde_json::json;
 use crate::dashboard::cluster::Cluster;
 use crate::dashboard::states::hang;
 use crate::support::process::{binary, text};
-use crate::support::skip::skip;
 
 fn on_path(name: &str) -> Option<PathBuf> {
     env::split_paths(&env::var_os("PATH")?).map(|folder| folder.join(name)).find(|path| path.is_file())
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a browser"]
 async fn the_pages_work_in_a_browser() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/dashboard/browser");
     let preferred = env::var("CHROMIUM").unwrap_or_else(|_| "chromium".to_owned());
     let chromium = [&*preferred, "chromium-browser", "google-chrome"].into_iter().find_map(on_path);
     let (Some(chromium), Some(node), true) = (chromium, on_path("node"), package.join("node_modules").is_dir()) else {
-        let why = "needs Node.js, Chromium and the npm packages: run .ci/web install";
-        assert!(env::var_os("CRONJOB_REQUIRE_BROWSER").is_none(), "{why}");
-        return skip("the_pages_work_in_a_browser", why);
+        panic!("needs Node.js, Chromium and the npm packages: run .ci/web install");
     };
 
     let offline = Cluster::start().await;

@@ -69,9 +69,9 @@ async fn a_revoked_namespace_or_a_broken_object_does_not_hide_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn the_page_follows_the_users_permissions_on_a_real_api_server() {
-    let test = "the_page_follows_the_users_permissions_on_a_real_api_server";
-    let Some(plane) = ControlPlane::start(test, Options::without_accounts()).await else { return };
+    let plane = ControlPlane::start(Options::without_accounts()).await;
     plane.kubectl_ok(&["create", "cronjob", "backup", "--image=busybox", "--schedule=@yearly"]);
     let grant = |resource: &str| {
         plane.kubectl_ok(&["create", "role", resource, "--verb=list,watch", "--resource", resource]);

@@ -31,8 +31,9 @@ pub(crate) const ALL: [&str; 11] = [
 ];
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_chart_passes_helm_lint_without_a_warning() {
-    let Some(helm) = find("the_chart_passes_helm_lint_without_a_warning", "helm") else { return };
+    let helm = find("helm");
     for values in [&[][..], &ALL[..]] {
         let sets: Vec<String> = values.iter().map(|value| format!("--set-json={value}")).collect();
         let mut arguments = vec!["lint", "--strict", CHART];
@@ -65,10 +66,9 @@ pub(crate) fn assert_equal(chart: &BTreeMap<String, Value>, kustomize: &BTreeMap
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_chart_renders_the_objects_of_install_yaml() {
-    let Some(chart) = charted("the_chart_renders_the_objects_of_install_yaml", "cronjob-controller", &[]) else {
-        return;
-    };
+    let chart = charted("cronjob-controller", &[]);
     let installed = installed();
     // Helm's users make the namespace with `--create-namespace`.
     let without_namespace = installed.iter().filter(|object| object["kind"] != "Namespace");
@@ -76,8 +76,8 @@ fn the_chart_renders_the_objects_of_install_yaml() {
 }
 
 #[test]
+#[ignore = "needs Helm and kubectl"]
 fn the_chart_renders_the_objects_of_the_optional_components() {
-    let test = "the_chart_renders_the_objects_of_the_optional_components";
     let values = [
         "adoptionPolicy.create=true",
         "rbac.calendars=true",
@@ -87,22 +87,20 @@ fn the_chart_renders_the_objects_of_the_optional_components() {
         "metrics.prometheusRule.create=true",
         "networkPolicy.create=true",
     ];
-    let (Some(chart), Some(components)) = (charted(test, "cronjob-controller", &values), all_components(test)) else {
-        return;
-    };
+    let (chart, components) = (charted("cronjob-controller", &values), all_components());
     let without_namespace = components.iter().filter(|object| object["kind"] != "Namespace");
     assert_equal(&comparables(&chart), &comparables(without_namespace));
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn a_pod_disruption_budget_needs_two_replicas() {
-    let test = "a_pod_disruption_budget_needs_two_replicas";
     for (replicas, expected) in [(0, false), (1, false), (2, true), (3, true)] {
-        let Some(objects) = charted(test, "cronjob-controller", &[&format!("replicaCount={replicas}")]) else { return };
+        let objects = charted("cronjob-controller", &[&format!("replicaCount={replicas}")]);
         let budget = names(&objects).contains("PodDisruptionBudget/cronjob-controller");
         assert_eq!(budget, expected, "{replicas} replicas");
     }
-    let half = charted(test, "cronjob-controller", &[r#"podDisruptionBudget.minAvailable="50%""#]).unwrap();
+    let half = charted("cronjob-controller", &[r#"podDisruptionBudget.minAvailable="50%""#]);
     assert_eq!(object(&half, "PodDisruptionBudget/cronjob-controller")["spec"]["minAvailable"], "50%");
 }
 
@@ -119,11 +117,11 @@ pub(crate) fn configuration(objects: &[Value]) -> String {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn a_change_of_the_configuration_restarts_the_pods_and_leaves_the_old_ones_theirs() {
-    let test = "a_change_of_the_configuration_restarts_the_pods_and_leaves_the_old_ones_theirs";
     for controller in ["kubernetes-cronjob", "volcano-cronjob"] {
         let value = format!(r#"config={{"controllers":{{"enabled":["{controller}"]}}}}"#);
-        let Some(objects) = charted(test, "cronjob-controller", &[&value]) else { return };
+        let objects = charted("cronjob-controller", &[&value]);
         let expected = json!({
             "apiVersion": "cronjob-controller.config/v1alpha1", "kind": "ControllerConfiguration",
             "controllers": {"enabled": [controller]},
@@ -137,14 +135,11 @@ fn a_change_of_the_configuration_restarts_the_pods_and_leaves_the_old_ones_their
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_binary_accepts_the_configuration_and_the_flags_of_the_chart() {
-    let test = "the_binary_accepts_the_configuration_and_the_flags_of_the_chart";
     let port = "metrics.port=9443";
-    let (Some(plain), Some(all)) =
-        (charted(test, "cronjob-controller", &[]), charted(test, "cronjob-controller", &[&ALL[..], &[port]].concat()))
-    else {
-        return;
-    };
+    let (plain, all) =
+        (charted("cronjob-controller", &[]), charted("cronjob-controller", &[&ALL[..], &[port]].concat()));
     for objects in [&plain, &all] {
         takes_its_flags(objects);
     }
@@ -171,33 +166,32 @@ pub(crate) fn takes_its_flags(objects: &[Value]) {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn another_release_has_names_of_its_own() {
-    let test = "another_release_has_names_of_its_own";
-    let (Some(first), Some(second)) = (charted(test, "cronjob-controller", &ALL), charted(test, "blue", &ALL)) else {
-        return;
-    };
+    let (first, second) = (charted("cronjob-controller", &ALL), charted("blue", &ALL));
     let shared: Vec<String> = names(&first).intersection(&names(&second)).cloned().collect();
     assert!(shared.is_empty(), "{shared:?}");
-    let long = charted(test, &"x".repeat(53), &ALL).unwrap();
+    let long = charted(&"x".repeat(53), &ALL);
     let too_long: Vec<String> =
         long.iter().map(name).filter(|name| name.split('/').nth(1).unwrap().len() > 63).collect();
     assert!(too_long.is_empty(), "{too_long:?}");
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn rbac_objects_can_be_left_out() {
-    let test = "rbac_objects_can_be_left_out";
     for (value, group) in [("rbac.volcano=false", "batch.volcano.sh"), ("rbac.kubernetes=false", "batch")] {
-        let Some(objects) = charted(test, "cronjob-controller", &[value]) else { return };
+        let objects = charted("cronjob-controller", &[value]);
         assert!(rights(&objects).iter().all(|right| right.1 != group), "{value}");
     }
-    let none = charted(test, "cronjob-controller", &["rbac.create=false"]).unwrap();
+    let none = charted("cronjob-controller", &["rbac.create=false"]);
     assert!(rights(&none).is_empty());
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn invalid_values_are_rejected() {
-    let Some(helm) = find("invalid_values_are_rejected", "helm") else { return };
+    let helm = find("helm");
     for (value, complaint) in [
         (r#"replicaCount="two""#, "/replicaCount"),
         (r#"namespaces=["a,b"]"#, "/namespaces/0"),
@@ -245,8 +239,9 @@ fn the_schema_of_the_chart_knows_each_value() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn everything_that_the_pod_mounts_exists() {
-    let Some(objects) = charted("everything_that_the_pod_mounts_exists", "cronjob-controller", &ALL) else { return };
+    let objects = charted("cronjob-controller", &ALL);
     let pod = &template(&objects)["spec"];
     let names = |list: &Value| -> BTreeSet<String> {
         list.as_array().unwrap().iter().map(|item| text(&item["name"]).to_owned()).collect()
@@ -261,11 +256,12 @@ fn everything_that_the_pod_mounts_exists() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn no_template_leaves_a_trace_of_itself() {
     let all = [&ALL[..], &[r#"notifications.links=[{"name":"runbook","url":"https://wiki.example/"}]"#]].concat();
-    let Some(text) = charted_text("no_template_leaves_a_trace_of_itself", "cronjob-controller", &all) else { return };
+    let text = charted_text("cronjob-controller", &all);
     // Only another mode has the watchdog.
-    let text = text + &charted_text("no_template_leaves_a_trace_of_itself", "watched", &watched(&[])).unwrap();
+    let text = text + &charted_text("watched", &watched(&[]));
     for trace in ["<no value>", "%!", "null\n"] {
         assert!(!text.contains(trace), "{trace:?} in {text}");
     }

@@ -5,6 +5,7 @@ use serde_json::json;
 use crate::deployment::objects::{charted, template};
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_chart_sets_a_group_on_the_pod_only_with_a_user() {
     for (values, expected) in [
         (&[][..], json!([null, 65532])),
@@ -13,8 +14,7 @@ fn the_chart_sets_a_group_on_the_pod_only_with_a_user() {
         (&["podSecurityContext.runAsUser=7", "podSecurityContext.runAsGroup=8"], json!([8, null])),
         (&["securityContext.runAsUser=7", "securityContext.runAsGroup=0"], json!([null, 0])),
     ] {
-        let test = "the_chart_sets_a_group_on_the_pod_only_with_a_user";
-        let Some(objects) = charted(test, "cronjob-controller", values) else { return };
+        let objects = charted("cronjob-controller", values);
         let pod = &template(&objects)["spec"];
         let groups = [pod, &pod["containers"][0]].map(|it| &it["securityContext"]["runAsGroup"]);
         assert_eq!(json!(groups), expected, "{values:?}");

@@ -13,21 +13,22 @@ const RELEASE: &str = "cronjob-controller";
 const NAMESPACES: &str = r#"namespaces=["shop","123"]"#;
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_preset_renders_the_objects_of_its_manifest() {
     let preset = &parse(&read(&format!("{CHART}/values-managed.yaml")))[0];
     let values: Vec<String> = preset.as_object().unwrap().iter().map(|(key, value)| format!("{key}={value}")).collect();
     let values: Vec<&str> = values.iter().map(String::as_str).collect();
-    let Some(chart) = charted("the_preset_renders_the_objects_of_its_manifest", RELEASE, &values) else { return };
+    let chart = charted(RELEASE, &values);
     let file = parse(&read("deploy/install-managed.yaml"));
     assert_equal(&comparables(&chart), &comparables(file.iter().filter(|object| object["kind"] != "Namespace")));
     takes_its_flags(&chart);
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn an_installation_for_some_namespaces_has_nothing_cluster_scoped() {
-    let test = "an_installation_for_some_namespaces_has_nothing_cluster_scoped";
     let values = [NAMESPACES, "rbac.jobs=true", "rbac.calendars=true"];
-    let Some(objects) = charted(test, RELEASE, &values) else { return };
+    let objects = charted(RELEASE, &values);
     for object in &objects {
         assert!(object["metadata"]["namespace"].is_string(), "{}", name(object));
     }
@@ -35,7 +36,7 @@ fn an_installation_for_some_namespaces_has_nothing_cluster_scoped() {
         let is_workload = |role: &str| !["-auth", "-reader", "-election"].iter().any(|end| role.ends_with(end));
         rights(objects).into_iter().filter(|it| is_workload(&it.0)).map(|it| (it.1, it.2, it.3)).collect()
     };
-    let cluster_wide = workload_rights(&charted(test, RELEASE, &values[1..]).unwrap());
+    let cluster_wide = workload_rights(&charted(RELEASE, &values[1..]));
     for namespace in ["shop", "123"] {
         let local: Vec<Value> = objects.iter().filter(|it| it["metadata"]["namespace"] == namespace).cloned().collect();
         assert_eq!(workload_rights(&local), cluster_wide);
@@ -52,9 +53,10 @@ fn an_installation_for_some_namespaces_has_nothing_cluster_scoped() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_hook_checks_what_the_installation_covers() {
     let values = [NAMESPACES, "rbac.volcano=false", r#"extraArgs=["--job-controller-name=example.com/jobs"]"#];
-    let Some(text) = charted_text("the_hook_checks_what_the_installation_covers", RELEASE, &values) else { return };
+    let text = charted_text(RELEASE, &values);
     let objects = parse(&text);
     let pod = &object(&objects, "Job/cronjob-controller-uninstall-check")["spec"]["template"];
     assert_eq!(

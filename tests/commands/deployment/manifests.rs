@@ -32,17 +32,17 @@ const COMPONENTS: [&str; 12] = [
 ];
 
 #[test]
+#[ignore = "needs kubectl"]
 fn generated_files_are_up_to_date() {
-    let Some(kubectl) = find("generated_files_are_up_to_date", "kubectl") else { return };
+    let kubectl = find("kubectl");
     let output = Command::new(root().join("deploy/render")).arg("--check").env("KUBECTL", kubectl).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn the_shadow_may_read_and_nothing_else() {
-    let Some(objects) = kustomized("the_shadow_may_read_and_nothing_else", "deploy/kustomize/overlays/shadow") else {
-        return;
-    };
+    let objects = kustomized("deploy/kustomize/overlays/shadow");
     let kinds: Vec<&str> = objects.iter().map(|object| text(&object["kind"])).collect();
     assert_eq!(
         kinds,
@@ -58,10 +58,10 @@ fn the_shadow_may_read_and_nothing_else() {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn every_overlay_and_every_component_builds() {
-    let test = "every_overlay_and_every_component_builds";
     for overlay in OVERLAYS {
-        let Some(objects) = kustomized(test, &format!("deploy/kustomize/overlays/{overlay}")) else { return };
+        let objects = kustomized(&format!("deploy/kustomize/overlays/{overlay}"));
         let replicas = &object(&objects, "Deployment/cronjob-controller")["spec"]["replicas"];
         let budget = names(&objects).contains("PodDisruptionBudget/cronjob-controller");
         assert_eq!(budget, replicas.as_i64() > Some(1), "{overlay}: a budget with {replicas} replicas");
@@ -74,7 +74,7 @@ fn every_overlay_and_every_component_builds() {
         .collect();
     // The watchdog needs the managed overlay, and has tests of its own.
     assert_eq!(listed, COMPONENTS.into_iter().chain(["watchdog"]).map(str::to_owned).collect());
-    let Some(objects) = all_components(test) else { return };
+    let objects = all_components();
     selectors_meet_the_pods(&objects);
     for kind in ["FlowSchema", "NetworkPolicy", "PodDisruptionBudget", "PrometheusRule", "ServiceMonitor"] {
         assert!(objects.iter().any(|object| object["kind"] == kind), "{kind} in {:?}", names(&objects));
@@ -82,12 +82,12 @@ fn every_overlay_and_every_component_builds() {
 }
 
 /// The base with every component.
-pub(crate) fn all_components(test: &str) -> Option<Vec<Value>> {
-    overlaid(test, "base", &COMPONENTS, json!({}))
+pub(crate) fn all_components() -> Vec<Value> {
+    overlaid("base", &COMPONENTS, json!({}))
 }
 
 /// An overlay of somebody's own over one of ours with these components and fields, built in a folder of its own.
-pub(crate) fn overlaid(test: &str, below: &str, components: &[&str], fields: Value) -> Option<Vec<Value>> {
+pub(crate) fn overlaid(below: &str, components: &[&str], fields: Value) -> Vec<Value> {
     // Below the repository, as kustomize wants its bases by relative paths; cargo may build elsewhere.
     let target = root().join("target");
     std::fs::create_dir_all(&target).unwrap();
@@ -100,7 +100,7 @@ pub(crate) fn overlaid(test: &str, below: &str, components: &[&str], fields: Val
     });
     kustomization.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
     std::fs::write(folder.path().join("kustomization.yaml"), kustomization.to_string()).unwrap();
-    kustomized(test, folder.path().to_str().unwrap())
+    kustomized(folder.path().to_str().unwrap())
 }
 
 /// Every value of a field `namespace`, however deep.
@@ -116,8 +116,8 @@ fn namespaces(value: &Value, into: &mut BTreeSet<String>) {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn an_overlay_moves_every_object_to_its_namespace() {
-    let test = "an_overlay_moves_every_object_to_its_namespace";
     for (below, components) in [
         ("base", &COMPONENTS[..]),
         ("overlays/default", &[]),
@@ -126,10 +126,7 @@ fn an_overlay_moves_every_object_to_its_namespace() {
         ("overlays/observe-volcano", &[]),
         ("overlays/shadow", &[]),
     ] {
-        let Some(objects) = overlaid(test, below, components, json!({"namespace": "platform", "namePrefix": "my-"}))
-        else {
-            return;
-        };
+        let objects = overlaid(below, components, json!({"namespace": "platform", "namePrefix": "my-"}));
         let mut seen = BTreeSet::new();
         objects.iter().for_each(|object| namespaces(object, &mut seen));
         assert_eq!(seen, ["\"platform\"".to_owned()].into(), "{below}");

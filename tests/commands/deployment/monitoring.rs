@@ -8,10 +8,7 @@ use serde_json::Value;
 
 use crate::deployment::objects::{parse, read, root, text};
 use crate::deployment::scrape::families;
-use crate::support::skip::skip;
 
-/// If set to 1, a test that cannot run for want of promtool fails instead of being skipped.
-const REQUIRE: &str = "CRONJOB_REQUIRE_PROMTOOL";
 /// The group that may ask kube-state-metrics.
 const FOREIGN_GROUP: &str = "cronjobs-kube-state-metrics";
 
@@ -182,28 +179,26 @@ fn every_alert_has_its_section_its_link_and_a_unit_test() {
     }
 }
 
-/// Runs promtool; `None` after `test` has named itself as skipped.
-fn promtool(test: &str, arguments: &[&str]) -> Option<String> {
+/// What promtool prints. It must succeed.
+fn promtool(arguments: &[&str]) -> String {
     let output = Command::new("promtool").args(arguments).current_dir(root().join("deploy/monitoring")).output();
-    let Ok(output) = output else {
-        assert!(std::env::var_os(REQUIRE).is_none_or(|value| value != "1"), "{test}: no promtool");
-        skip(test, "no promtool (Debian's package prometheus has it)");
-        return None;
-    };
+    let output = output.expect("no promtool: run `.ci/run promtool`, or install Debian's prometheus or promtool");
     let said = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "promtool {arguments:?}: {said}");
-    Some(said)
+    said
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn promtool_accepts_the_rules() {
-    let Some(said) = promtool("promtool_accepts_the_rules", &["check", "rules", "alerts.yaml"]) else { return };
+    let said = promtool(&["check", "rules", "alerts.yaml"]);
     let count: usize = groups().iter().map(|group| rules(group).len()).sum();
     assert!(said.contains(&format!("SUCCESS: {count} rules found")), "{said}");
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn promtool_passes_the_unit_tests_of_the_rules() {
     assert!(Path::new(root()).join("deploy/monitoring/alerts_test.yaml").exists());
-    let _ran = promtool("promtool_passes_the_unit_tests_of_the_rules", &["test", "rules", "alerts_test.yaml"]);
+    promtool(&["test", "rules", "alerts_test.yaml"]);
 }

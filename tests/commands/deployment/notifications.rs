@@ -29,9 +29,9 @@ fn mounted(pod: &Value, path: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn every_file_of_the_configuration_is_a_secret_that_can_rotate() {
-    let test = "every_file_of_the_configuration_is_a_secret_that_can_rotate";
-    let Some(objects) = charted(test, "cronjob-controller", &NOTIFYING) else { return };
+    let objects = charted("cronjob-controller", &NOTIFYING);
     takes_its_flags(&objects);
     let file = configuration(&objects);
     let section = &parse(&file)[0]["notifications"];
@@ -57,9 +57,9 @@ fn every_file_of_the_configuration_is_a_secret_that_can_rotate() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_proxy_leaves_out_the_api_server_and_egress_opens_only_for_notifications() {
-    let test = "the_proxy_leaves_out_the_api_server_and_egress_opens_only_for_notifications";
-    let Some(objects) = charted(test, "cronjob-controller", &NOTIFYING) else { return };
+    let objects = charted("cronjob-controller", &NOTIFYING);
     let expected = json!([
         {"name": "HTTPS_PROXY", "value": "http://proxy:3128"},
         {"name": "NO_PROXY", "value": "$(KUBERNETES_SERVICE_HOST),localhost,.svc,.cluster.local"},
@@ -67,13 +67,13 @@ fn the_proxy_leaves_out_the_api_server_and_egress_opens_only_for_notifications()
     assert_eq!(template(&objects)["spec"]["containers"][0]["env"], expected);
     let egress = |objects: &[Value]| object(objects, "NetworkPolicy/cronjob-controller")["spec"]["egress"][2].clone();
     assert_eq!(egress(&objects)["ports"][1]["port"], 9093);
-    assert_eq!(egress(&charted(test, "cronjob-controller", &NOTIFYING[2..]).unwrap()), Value::Null);
+    assert_eq!(egress(&charted("cronjob-controller", &NOTIFYING[2..])), Value::Null);
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_controller_and_the_commands_get_the_patterns_to_mask() {
-    let test = "the_controller_and_the_commands_get_the_patterns_to_mask";
-    let Some(objects) = charted(test, "cronjob-controller", &[r#"notifications.mask=["ACME-\\d+"]"#]) else { return };
+    let objects = charted("cronjob-controller", &[r#"notifications.mask=["ACME-\\d+"]"#]);
     let shared = parse(text(&object(&objects, "ConfigMap/cronjob-controller")["data"]["config.yaml"]));
     for config in [parse(&configuration(&objects)), shared] {
         assert_eq!(config[0]["notifications"], json!({"mask": [r"ACME-\d+"]}));
@@ -81,12 +81,12 @@ fn the_controller_and_the_commands_get_the_patterns_to_mask() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_commands_get_the_links_without_the_receivers() {
     let links = json!([{"name": "logs", "url": "https://logs.example/?c=${cluster}"}]);
     let value = format!("notifications.links={links}");
     let values = [NOTIFYING[0], NOTIFYING[2], &value];
-    let test = "the_commands_get_the_links_without_the_receivers";
-    let Some(objects) = charted(test, "cronjob-controller", &values) else { return };
+    let objects = charted("cronjob-controller", &values);
     assert_eq!(parse(&configuration(&objects))[0]["notifications"]["links"], links);
     let shared = parse(text(&object(&objects, "ConfigMap/cronjob-controller")["data"]["config.yaml"]));
     assert_eq!(shared[0]["notifications"], json!({"clusterName": "prod", "links": links}));

@@ -30,23 +30,23 @@ pub(crate) fn printed(program: &Path, arguments: &[&str]) -> String {
     out.into_owned()
 }
 
-/// The objects of one kustomization; `None` after `test` has named itself as skipped for want of kubectl.
-pub(crate) fn kustomized(test: &str, path: &str) -> Option<Vec<Value>> {
-    Some(parse(&printed(&find(test, "kubectl")?, &["kustomize", path])))
+/// The objects of one kustomization.
+pub(crate) fn kustomized(path: &str) -> Vec<Value> {
+    parse(&printed(&find("kubectl"), &["kustomize", path]))
 }
 
-/// The manifests that the chart makes in [`NAMESPACE`], as text; `None` after `test` has named itself as skipped for want of helm.
-pub(crate) fn charted_text(test: &str, release: &str, values: &[&str]) -> Option<String> {
+/// The manifests that the chart makes in [`NAMESPACE`], as text.
+pub(crate) fn charted_text(release: &str, values: &[&str]) -> String {
     let sets: Vec<String> = values.iter().map(|value| format!("--set-json={value}")).collect();
     let mut arguments = vec!["template", release, CHART, "--namespace", NAMESPACE, "--kube-version=1.36.0"];
     arguments.extend(sets.iter().map(String::as_str));
-    Some(printed(&find(test, "helm")?, &arguments))
+    printed(&find("helm"), &arguments)
 }
 
 /// The objects of [`charted_text`], without hooks.
-pub(crate) fn charted(test: &str, release: &str, values: &[&str]) -> Option<Vec<Value>> {
+pub(crate) fn charted(release: &str, values: &[&str]) -> Vec<Value> {
     let is_installed = |object: &Value| object["metadata"]["annotations"]["helm.sh/hook"].is_null();
-    Some(parse(&charted_text(test, release, values)?).into_iter().filter(is_installed).collect())
+    parse(&charted_text(release, values)).into_iter().filter(is_installed).collect()
 }
 
 /// The objects in a YAML text, without empty documents.

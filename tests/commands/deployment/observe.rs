@@ -17,10 +17,10 @@ fn preset() -> Vec<String> {
 }
 
 /// With hooks.
-fn charted_preset(test: &str, more: &[&str]) -> Option<Vec<Value>> {
+fn charted_preset(more: &[&str]) -> Vec<Value> {
     let preset = preset();
     let values: Vec<&str> = preset.iter().map(String::as_str).chain(more.iter().copied()).collect();
-    Some(parse(&charted_text(test, RELEASE, &values)?))
+    parse(&charted_text(RELEASE, &values))
 }
 
 /// The permissions other than reading, apart from the Lease and the reviews for the metrics port.
@@ -33,25 +33,25 @@ fn writes(objects: &[Value]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs Helm and kubectl"]
 fn the_preset_renders_the_same_as_kustomize_and_no_hook() {
-    let test = "the_preset_renders_the_same_as_kustomize_and_no_hook";
     for (values, overlay) in [(&[][..], "observe"), (&["rbac.volcanoHistory=true"], "observe-volcano")] {
-        let overlay = kustomized(test, &format!("deploy/kustomize/overlays/{overlay}"));
-        let (Some(chart), Some(overlay)) = (charted_preset(test, values), overlay) else { return };
+        let overlay = kustomized(&format!("deploy/kustomize/overlays/{overlay}"));
+        let chart = charted_preset(values);
         assert_equal(&comparables(&chart), &comparables(overlay.iter().filter(|it| it["kind"] != "Namespace")));
         takes_its_flags(&chart);
     }
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_preset_may_not_create_patch_or_delete_a_workload() {
-    let test = "the_preset_may_not_create_patch_or_delete_a_workload";
     let expected = ["create /events", "patch /events", "patch batch/cronjobs/status"];
     assert_eq!(writes(&parse(&read("deploy/install-observe.yaml"))), expected);
-    let Some(namespaced) = charted_preset(test, &[r#"namespaces=["shop"]"#]) else { return };
+    let namespaced = charted_preset(&[r#"namespaces=["shop"]"#]);
     assert_eq!(writes(&namespaced), expected);
     let no_history = [r#"config={"controllers":{"runHistory":false}}"#, "rbac.volcanoHistory=true"];
-    assert_eq!(writes(&charted_preset(test, &no_history).unwrap()), expected[..2]);
+    assert_eq!(writes(&charted_preset(&no_history)), expected[..2]);
 }
 
 #[test]
@@ -62,10 +62,10 @@ fn the_managed_installation_replaces_every_object_of_the_preset() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_values_become_flags_and_diagnosis_can_be_denied() {
-    let test = "the_values_become_flags_and_diagnosis_can_be_denied";
     let values = [r#"observe="none""#, "diagnose=false", "storeTerminationMessages=true", "rbac.diagnosis=false"];
-    let Some(objects) = charted(test, RELEASE, &values) else { return };
+    let objects = charted(RELEASE, &values);
     let args = texts(&template(&objects)["spec"]["containers"][0]["args"]);
     assert_eq!(args[2..], ["--observe=none", "--diagnose=false", "--store-termination-messages"]);
     takes_its_flags(&objects);
@@ -73,10 +73,10 @@ fn the_values_become_flags_and_diagnosis_can_be_denied() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn only_read_logs_grants_the_logs_of_pods() {
-    let test = "only_read_logs_grants_the_logs_of_pods";
     for values in [&[][..], &["readLogs=true"], &["readLogs=true", r#"namespaces=["shop"]"#]] {
-        let Some(objects) = charted_preset(test, values) else { return };
+        let objects = charted_preset(values);
         let may_read = rights(&objects).iter().any(|right| right.2 == "pods/log" && right.3 == "get");
         let reads = texts(&template(&objects)["spec"]["containers"][0]["args"]).iter().any(|arg| *arg == "--read-logs");
         assert_eq!([may_read, reads], [!values.is_empty(); 2]);

@@ -19,8 +19,8 @@ use crate::support::controlplane::{ControlPlane, Options};
 /// Schemas of the kinds of monitoring.coreos.com, as narrow as what we use of them: a field that they lack is a field too many.
 const MONITORING: &str = "tests/commands/deployment/monitoring-crds.yaml";
 
-async fn plane(test: &str) -> Option<ControlPlane> {
-    ControlPlane::start(test, Options::default()).await
+async fn plane() -> ControlPlane {
+    ControlPlane::start(Options::default()).await
 }
 
 /// What kubectl says about each object; a warning, in whatever words, is a failure.
@@ -67,8 +67,9 @@ fn all_end_with(lines: &[String], count: usize, end: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn a_real_server_accepts_install_yaml() {
-    let Some(plane) = plane("a_real_server_accepts_install_yaml").await else { return };
+    let plane = plane().await;
     is_created_without_a_warning_and_twice_is_once(&plane);
     the_pod_is_admitted_under_the_restricted_profile(&plane);
     the_service_account_may_do_what_its_roles_say_and_no_more(&plane);
@@ -77,13 +78,13 @@ async fn a_real_server_accepts_install_yaml() {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn a_real_server_accepts_the_other_manifests() {
-    let test = "a_real_server_accepts_the_other_manifests";
-    let Some(plane) = plane(test).await else { return };
+    let plane = plane().await;
     is_applied_by_the_server_and_twice_is_once(&plane);
-    chart_overlays_and_components_are_accepted(test, &plane);
-    helm_installs_upgrades_rolls_back_and_removes(test, &plane);
-    an_upgrade_changes_the_mode_only_if_asked_to(test, &plane);
+    chart_overlays_and_components_are_accepted(&plane);
+    helm_installs_upgrades_rolls_back_and_removes(&plane);
+    an_upgrade_changes_the_mode_only_if_asked_to(&plane);
 }
 
 fn is_created_without_a_warning_and_twice_is_once(plane: &ControlPlane) {
@@ -111,25 +112,23 @@ fn is_applied_by_the_server_and_twice_is_once(plane: &ControlPlane) {
     assert_eq!(first, versions(plane));
 }
 
-fn chart_overlays_and_components_are_accepted(test: &str, plane: &ControlPlane) {
+fn chart_overlays_and_components_are_accepted(plane: &ControlPlane) {
     let crds = root().join(MONITORING).display().to_string();
     quiet(plane, &["create", "-f", &crds]);
     quiet(plane, &["wait", "--for=condition=Established", "--timeout=60s", "-f", &crds]);
     plane.kubectl_ok(&["create", "namespace", "cronjob-demo"]);
     plane.kubectl_ok(&["create", "namespace", "platform"]);
-    let overlay = |name: &str| kustomized(test, &format!("deploy/kustomize/overlays/{name}"));
-    let (Some(chart), Some(everything)) = (charted(test, "cronjob-controller", &[]), charted(test, "all", &ALL)) else {
-        return;
-    };
+    let overlay = |name: &str| kustomized(&format!("deploy/kustomize/overlays/{name}"));
+    let (chart, everything) = (charted("cronjob-controller", &[]), charted("all", &ALL));
     for (what, objects) in [
         ("chart", chart),
         ("chart with everything", everything),
-        ("notifications", charted(test, "notifying", &NOTIFYING).unwrap()),
-        ("watchdog", charted(test, "watched", &watched(&[])).unwrap()),
-        ("components", all_components(test).unwrap()),
-        ("ha", overlay("ha").unwrap()),
-        ("demo", overlay("demo").unwrap()),
-        ("another namespace", overlaid(test, "overlays/default", &[], json!({"namespace": "platform"})).unwrap()),
+        ("notifications", charted("notifying", &NOTIFYING)),
+        ("watchdog", charted("watched", &watched(&[]))),
+        ("components", all_components()),
+        ("ha", overlay("ha")),
+        ("demo", overlay("demo")),
+        ("another namespace", overlaid("overlays/default", &[], json!({"namespace": "platform"}))),
     ] {
         let file = list(plane, "list.json", &objects).display().to_string();
         let server =
@@ -138,7 +137,7 @@ fn chart_overlays_and_components_are_accepted(test: &str, plane: &ControlPlane) 
         assert_eq!(lines.len(), objects.len(), "{what}: {lines:#?}");
     }
     // The stand-ins for the operator's schemas are as strict as that: a field that they lack is refused.
-    let mut rule = object(&all_components(test).unwrap(), "PrometheusRule/cronjob-controller").clone();
+    let mut rule = object(&all_components(), "PrometheusRule/cronjob-controller").clone();
     rule["spec"]["groups"][0]["rules"][0]["runbook"] = "elsewhere".into();
     let file = list(plane, "list.json", &[rule]).display().to_string();
     let (_, refused) =
@@ -146,8 +145,8 @@ fn chart_overlays_and_components_are_accepted(test: &str, plane: &ControlPlane) 
     assert!(refused.contains("runbook"), "{refused}");
 }
 
-fn helm_installs_upgrades_rolls_back_and_removes(test: &str, plane: &ControlPlane) {
-    let Some(helm) = find(test, "helm") else { return };
+fn helm_installs_upgrades_rolls_back_and_removes(plane: &ControlPlane) {
+    let helm = find("helm");
     let run = |arguments: &[&str]| -> String {
         let mut command = Command::new(&helm);
         command.env_clear().env("HOME", plane.path("")).env("KUBECONFIG", plane.admin_kubeconfig());
@@ -176,8 +175,8 @@ fn helm_installs_upgrades_rolls_back_and_removes(test: &str, plane: &ControlPlan
     assert_eq!(left, "");
 }
 
-fn an_upgrade_changes_the_mode_only_if_asked_to(test: &str, plane: &ControlPlane) {
-    let Some(helm) = find(test, "helm") else { return };
+fn an_upgrade_changes_the_mode_only_if_asked_to(plane: &ControlPlane) {
+    let helm = find("helm");
     let run = |verb: &str, flags: &[&str]| {
         let mut command = Command::new(&helm);
         command.env_clear().env("HOME", plane.path("")).env("KUBECONFIG", plane.admin_kubeconfig()).current_dir(root());

@@ -7,8 +7,8 @@ use crate::deployment::manifests::selectors_meet_the_pods;
 use crate::deployment::objects::{CHART, NAMESPACE, charted, name, object, rights, run, template, text, texts};
 use crate::support::binaries::find;
 
-fn made(test: &str, values: &[&str]) -> Option<Vec<Value>> {
-    charted(test, "cronjob-controller", values)
+fn made(values: &[&str]) -> Vec<Value> {
+    charted("cronjob-controller", values)
 }
 
 /// The flag of the pods that says which controllers run.
@@ -18,8 +18,8 @@ fn controllers(objects: &[Value]) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn role_and_binding_follow_the_lease() {
-    let test = "role_and_binding_follow_the_lease";
     let moved = r#"config={"leaderElection":{"resourceName":"mine","resourceNamespace":"leases"}}"#;
     for (value, name, namespace) in [
         (moved, "mine", "leases"),
@@ -28,7 +28,7 @@ fn role_and_binding_follow_the_lease() {
         (r#"config={"leaderElection":{"resourceName":null}}"#, "cronjob-controller", NAMESPACE),
         (r#"config={"leaderElection":null}"#, "cronjob-controller", NAMESPACE),
     ] {
-        let Some(objects) = made(test, &[value]) else { return };
+        let objects = made(&[value]);
         let role = object(&objects, "Role/cronjob-controller-leader-election");
         assert_eq!(role["metadata"]["namespace"], namespace, "{value}");
         assert_eq!(role["rules"][1]["resourceNames"], json!([name]), "{value}");
@@ -42,11 +42,9 @@ fn role_and_binding_follow_the_lease() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative() {
-    let Some(helm) = find("a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative", "helm")
-    else {
-        return;
-    };
+    let helm = find("helm");
     let flags = [
         ("metrics-bind-address", ":9443", "metrics.port"),
         ("metrics-secure", "false", "config.metrics.secure"),
@@ -102,46 +100,46 @@ fn a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn flags_that_only_begin_like_a_reserved_one_are_accepted() {
-    let test = "flags_that_only_begin_like_a_reserved_one_are_accepted";
     let value = r#"extraArgs=["--leader-elect-lease-duration=30s","--controllers=*"]"#;
-    let Some(objects) = made(test, &[value]) else { return };
+    let objects = made(&[value]);
     takes_its_flags(&objects);
     let alone =
         [r#"config={"leaderElection":{"leaderElect":false}}"#, "replicaCount=1", r#"updateStrategy.type="Recreate""#];
-    assert!(made(test, &alone).is_some());
+    assert!(!made(&alone).is_empty());
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn recreation_has_no_rolling_update() {
-    let test = "recreation_has_no_rolling_update";
-    let Some(objects) = made(test, &[r#"updateStrategy.type="Recreate""#]) else { return };
+    let objects = made(&[r#"updateStrategy.type="Recreate""#]);
     let strategy = |objects: &[Value]| object(objects, "Deployment/cronjob-controller")["spec"]["strategy"].clone();
     assert_eq!(strategy(&objects), json!({"type": "Recreate"}));
     let rolling = json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}});
-    assert_eq!(strategy(&made(test, &["updateStrategy.rollingUpdate.maxUnavailable=1"]).unwrap()), rolling);
+    assert_eq!(strategy(&made(&["updateStrategy.rollingUpdate.maxUnavailable=1"])), rolling);
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn naming_a_certificate_authority_turns_verification_on() {
-    let test = "naming_a_certificate_authority_turns_verification_on";
     let verified = r#"metrics.serviceMonitor={"create":true,"tlsConfig":{"serverName":"cc"}}"#;
     for (values, expected) in [
         (verified, json!({"serverName": "cc"})),
         ("metrics.serviceMonitor.create=true", json!({"insecureSkipVerify": true})),
     ] {
-        let Some(objects) = made(test, &[values]) else { return };
+        let objects = made(&[values]);
         let endpoint = &object(&objects, "ServiceMonitor/cronjob-controller")["spec"]["endpoints"][0];
         assert_eq!(endpoint["tlsConfig"], expected);
     }
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn plain_metrics_are_scraped_in_plain_http() {
-    let test = "plain_metrics_are_scraped_in_plain_http";
     for (secure, scheme) in [("true", "https"), ("false", "http")] {
         let config = format!(r#"config={{"metrics":{{"secure":{secure}}}}}"#);
-        let Some(objects) = made(test, &["metrics.serviceMonitor.create=true", &config]) else { return };
+        let objects = made(&["metrics.serviceMonitor.create=true", &config]);
         let endpoint = &object(&objects, "ServiceMonitor/cronjob-controller")["spec"]["endpoints"][0];
         assert_eq!(endpoint["scheme"], scheme);
         for field in ["tlsConfig", "bearerTokenFile"] {
@@ -156,8 +154,8 @@ fn plain_metrics_are_scraped_in_plain_http() {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_service_monitor_has_the_fields_that_are_given() {
-    let test = "the_service_monitor_has_the_fields_that_are_given";
     let given = json!({
         "scrapeTimeout": "10s",
         "relabelings": [{"targetLabel": "cluster", "replacement": "blue"}],
@@ -165,25 +163,25 @@ fn the_service_monitor_has_the_fields_that_are_given() {
     });
     for (field, expected) in given.as_object().unwrap() {
         let value = format!("metrics.serviceMonitor.{field}={expected}");
-        let Some(objects) = made(test, &["metrics.serviceMonitor.create=true", &value]) else { return };
+        let objects = made(&["metrics.serviceMonitor.create=true", &value]);
         let endpoint = &object(&objects, "ServiceMonitor/cronjob-controller")["spec"]["endpoints"][0];
         assert_eq!(&endpoint[field], expected);
     }
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn no_old_replica_sets_is_not_the_clusters_default() {
-    let test = "no_old_replica_sets_is_not_the_clusters_default";
     for (value, expected) in [("revisionHistoryLimit=0", json!(0)), ("revisionHistoryLimit=null", Value::Null)] {
-        let Some(objects) = made(test, &[value]) else { return };
+        let objects = made(&[value]);
         assert_eq!(object(&objects, "Deployment/cronjob-controller")["spec"]["revisionHistoryLimit"], expected);
     }
 }
 
 /// Kustomize and Flux refuse a key that stands twice, and so does what reads the objects here.
 #[test]
+#[ignore = "needs Helm"]
 fn a_label_given_twice_is_rendered_once_and_the_selectors_still_find_the_pods() {
-    let test = "a_label_given_twice_is_rendered_once_and_the_selectors_still_find_the_pods";
     const PART_OF: &str = "app.kubernetes.io/part-of";
     let values = [
         r#"commonLabels={"app.kubernetes.io/part-of":"platform","app.kubernetes.io/instance":"mine"}"#,
@@ -191,7 +189,7 @@ fn a_label_given_twice_is_rendered_once_and_the_selectors_still_find_the_pods() 
         r#"podAnnotations={"kubectl.kubernetes.io/default-container":"mine"}"#,
         r#"metrics.serviceMonitor={"create":true,"labels":{"app.kubernetes.io/part-of":"monitoring"}}"#,
     ];
-    let Some(objects) = made(test, &values) else { return };
+    let objects = made(&values);
     selectors_meet_the_pods(&objects);
     for object in &objects {
         let expected = if object["kind"] == "ServiceMonitor" { "monitoring" } else { "platform" };
@@ -201,25 +199,25 @@ fn a_label_given_twice_is_rendered_once_and_the_selectors_still_find_the_pods() 
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn values_of_parent_charts_change_nothing() {
-    let test = "values_of_parent_charts_change_nothing";
-    let Some(plain) = made(test, &[]) else { return };
-    assert_eq!(made(test, &["enabled=true", r#"global={"team":"batch"}"#]), Some(plain));
+    let plain = made(&[]);
+    assert_eq!(made(&["enabled=true", r#"global={"team":"batch"}"#]), plain);
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn a_token_from_a_secret_replaces_the_one_in_a_file() {
-    let test = "a_token_from_a_secret_replaces_the_one_in_a_file";
     let secret = json!({"credentials": {"name": "scrape", "key": "token"}});
     let value = format!("metrics.serviceMonitor.authorization={secret}");
-    let Some(objects) = made(test, &["metrics.serviceMonitor.create=true", &value]) else { return };
+    let objects = made(&["metrics.serviceMonitor.create=true", &value]);
     let endpoint = &object(&objects, "ServiceMonitor/cronjob-controller")["spec"]["endpoints"][0];
     assert_eq!((&endpoint["authorization"], &endpoint["bearerTokenFile"]), (&secret, &Value::Null));
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn without_its_permissions_a_controller_is_off() {
-    let test = "without_its_permissions_a_controller_is_off";
     let mine = r#"extraArgs=["--controllers=volcano-cronjob"]"#;
     let file = r#"config={"controllers":{"enabled":["volcano-cronjob"]}}"#;
     let variable = r#"extraEnv=[{"name":"CRONJOB_CONTROLLERS","value":"x"},{"name":"CRONJOB_CONTROLLER_CONTROLLERS","value":"*"}]"#;
@@ -231,15 +229,15 @@ fn without_its_permissions_a_controller_is_off() {
         (&["rbac.volcano=false", file], None),
         (&["rbac.volcano=false", variable], None),
     ] {
-        let Some(objects) = made(test, values) else { return };
+        let objects = made(values);
         takes_its_flags(&objects);
         assert_eq!(controllers(&objects).as_deref(), expected, "{values:?}");
     }
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn with_the_permissions_on_pods_the_job_controller_is_on() {
-    let test = "with_the_permissions_on_pods_the_job_controller_is_on";
     let on = "--controllers=*,kubernetes-job,kubernetes-ttl-after-finished";
     let without_volcano = "--controllers=*,-volcano-cronjob,kubernetes-job,kubernetes-ttl-after-finished";
     let mine = r#"extraArgs=["--controllers=kubernetes-job"]"#;
@@ -249,7 +247,7 @@ fn with_the_permissions_on_pods_the_job_controller_is_on() {
         (&["rbac.jobs=true", mine], Some("--controllers=kubernetes-job")),
         (&[], None),
     ] {
-        let Some(objects) = made(test, values) else { return };
+        let objects = made(values);
         takes_its_flags(&objects);
         assert_eq!(controllers(&objects).as_deref(), expected, "{values:?}");
         let writes_pods = rights(&objects).iter().any(|right| right.2 == "pods" && right.3 == "create");
@@ -259,8 +257,9 @@ fn with_the_permissions_on_pods_the_job_controller_is_on() {
 
 /// Kubernetes reads YAML 1.1, where `y` and `on` are booleans.
 #[test]
+#[ignore = "needs Helm"]
 fn names_that_look_like_something_else_stay_names() {
-    let Some(helm) = find("names_that_look_like_something_else_stay_names", "helm") else { return };
+    let helm = find("helm");
     for called in ["y", "on", "123", "null"] {
         let everywhere: Vec<String> =
             ["fullnameOverride", "nameOverride", "serviceAccount.name", "priorityClassName", "metrics.tls.secretName"]

@@ -37,8 +37,8 @@ fn assert_apart_from_the_replicas(objects: &[Value]) {
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_chart_has_the_watchdog_only_where_it_can_work() {
-    let test = "the_chart_has_the_watchdog_only_where_it_can_work";
     let no_default = r#"notifications.receivers=[{"name":"a","type":"slack","secretName":"a"}]"#;
     for (values, expected) in [
         (&[][..], true),
@@ -49,16 +49,16 @@ fn the_chart_has_the_watchdog_only_where_it_can_work() {
         (&[no_default], false),
         (&["rbac.create=false"], false),
     ] {
-        let Some(objects) = charted(test, RELEASE, &watched(values)) else { return };
+        let objects = charted(RELEASE, &watched(values));
         assert_eq!(names(&objects).iter().any(|name| name.contains("watchdog")), expected, "{values:?}");
     }
 }
 
 #[test]
+#[ignore = "needs Helm"]
 fn the_watchdog_has_what_the_replicas_have_and_is_none_of_them() {
-    let test = "the_watchdog_has_what_the_replicas_have_and_is_none_of_them";
     let values = watched(&[r#"tolerations=[{"operator":"Exists"}]"#, r#"imagePullSecrets=[{"name":"registry"}]"#]);
-    let Some(objects) = charted(test, RELEASE, &values) else { return };
+    let objects = charted(RELEASE, &values);
     assert_apart_from_the_replicas(&objects);
     for field in [
         "/metadata/annotations/cronjob-controller.dev~1config",
@@ -78,12 +78,12 @@ fn the_watchdog_has_what_the_replicas_have_and_is_none_of_them() {
 }
 
 #[test]
+#[ignore = "needs Helm and kubectl"]
 fn the_component_makes_the_same_cronjob_apart_from_its_files() {
-    let test = "the_component_makes_the_same_cronjob_apart_from_its_files";
     let image = json!({"images": [{"name": "cronjob-controller", "newName": "registry/own", "newTag": "7"}]});
-    let Some(component) = overlaid(test, "overlays/managed", &["watchdog"], image) else { return };
+    let component = overlaid("overlays/managed", &["watchdog"], image);
     let values = watched(&[r#"image.repository="registry/own""#, r#"image.tag="7""#]);
-    let Some(chart) = charted(test, RELEASE, &values) else { return };
+    let chart = charted(RELEASE, &values);
     assert_apart_from_the_replicas(&component);
     let comparable = |objects: &[Value]| {
         let mut spec = object(objects, CRONJOB)["spec"].clone();

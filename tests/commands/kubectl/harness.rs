@@ -13,7 +13,6 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::support::process::KillOnDrop;
-use crate::support::skip::skip;
 
 /// One sandbox with everything that runs in it. Dropping it ends all of it.
 pub(crate) struct Cluster {
@@ -57,25 +56,11 @@ fn program() -> String {
     std::env::var("CRONJOB_KUBECTL").unwrap_or_else(|_| "kubectl".to_owned())
 }
 
-/// Whether kubectl can be run. Its absence is a skip that says so, or a failure with `CRONJOB_REQUIRE_KUBECTL=1`.
-fn kubectl_is_there() -> bool {
-    let there =
-        Command::new(program()).args(["version", "--client"]).output().is_ok_and(|output| output.status.success());
-    let required = std::env::var("CRONJOB_REQUIRE_KUBECTL").is_ok_and(|value| value == "1");
-    assert!(there || !required, "CRONJOB_REQUIRE_KUBECTL=1, but `{}` cannot be run", program());
-    if !there {
-        let test = std::thread::current();
-        skip(test.name().unwrap_or("kubectl"), &format!("`{}` cannot be run", program()));
-    }
-    there
-}
-
 impl Cluster {
-    /// A sandbox whose Jobs run as long as their annotation says (a second if they do not say); `None` without kubectl.
-    pub(crate) async fn start() -> Option<Self> {
-        if !kubectl_is_there() {
-            return None;
-        }
+    /// A sandbox whose Jobs run as long as their annotation says (a second if they do not say).
+    pub(crate) async fn start() -> Self {
+        let version = Command::new(program()).args(["version", "--client"]).output();
+        assert!(version.is_ok_and(|output| output.status.success()), "`{}` cannot be run", program());
         let sandbox = Sandbox::new(Clock::system(), 7, Options::default());
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let home = tempfile::tempdir().unwrap();
@@ -91,7 +76,7 @@ impl Cluster {
         tasks.spawn(async move { runner.run_jobs(options, 7, token).await });
         let token = shutdown.clone();
         tasks.spawn(async move { background.run_background(token).await });
-        Some(Self { sandbox, home, shutdown })
+        Self { sandbox, home, shutdown }
     }
 
     fn command(&self, arguments: &[&str]) -> Command {

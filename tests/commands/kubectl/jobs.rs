@@ -4,8 +4,9 @@ use super::harness::{Cluster, table};
 use super::{CRONJOB, JOB};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn a_job_completes_and_kubectl_waits_for_it_and_reads_its_log() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     cluster.kubectl_with(JOB, &["create", "-f", "-"]).await.good();
     let waited = cluster.kubectl(&["wait", "--for=condition=complete", "job/once", "--timeout=60s"]).await.good();
     assert_eq!(waited.trim(), "job.batch/once condition met");
@@ -23,8 +24,9 @@ async fn a_job_completes_and_kubectl_waits_for_it_and_reads_its_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn a_job_fails_if_its_annotation_says_so() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let annotations = "  annotations: {sandbox.cronjob-controller.dev/outcome: fail, sandbox.cronjob-controller.dev/duration: 10ms}\n";
     let job = JOB.replace("  name: once\n", &format!("  name: once\n{annotations}"));
     cluster.kubectl_with(&job, &["create", "-f", "-"]).await.good();
@@ -34,8 +36,9 @@ async fn a_job_fails_if_its_annotation_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn a_volcano_job_runs_through_its_phases() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let job = r#"
 apiVersion: batch.volcano.sh/v1alpha1
 kind: Job
@@ -56,8 +59,9 @@ spec:
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn a_job_is_made_from_a_cronjob_through_its_manifest() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     cluster.kubectl_with(CRONJOB, &["create", "-f", "-"]).await.good();
     // From 1.32 on kubectl sends this one request as protobuf, which the sandbox does not read; before, as JSON.
     let direct = cluster.kubectl(&["create", "job", "direct", "--from=cronjob/etl"]).await;

@@ -1,7 +1,6 @@
-//! The real kubectl against the sandbox over HTTP: what an operator types, and what he reads.
+//! The real kubectl against the sandbox over HTTP: its commands and their output.
 //!
-//! Without kubectl on the `PATH` each test says that it was skipped; `CRONJOB_REQUIRE_KUBECTL=1` makes that a failure, and
-//! `CRONJOB_KUBECTL` names another program (to try other versions).
+//! kubectl must be on the `PATH`, or `CRONJOB_KUBECTL` must name it.
 
 mod harness;
 mod jobs;

@@ -4,8 +4,9 @@ use super::harness::{Cluster, columns, table};
 use super::{CRONJOB, VOLCANO_CRONJOB};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn get_prints_the_columns_of_each_kind_by_short_name() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     cluster.kubectl_with(CRONJOB, &["create", "-f", "-"]).await.good();
     cluster.kubectl_with(VOLCANO_CRONJOB, &["create", "-f", "-"]).await.good();
     let cj = cluster.kubectl(&["get", "cj"]).await.good();
@@ -29,8 +30,9 @@ async fn get_prints_the_columns_of_each_kind_by_short_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn get_as_yaml_shows_the_defaults() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     cluster.kubectl_with(CRONJOB, &["create", "-f", "-"]).await.good();
     let yaml = cluster.kubectl(&["get", "cj", "etl", "-o", "yaml"]).await.good();
     for line in [
@@ -50,8 +52,9 @@ async fn get_as_yaml_shows_the_defaults() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn a_watch_prints_a_row_for_each_change() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     cluster.kubectl_with(CRONJOB, &["create", "-f", "-"]).await.good();
     let mut watch = cluster.follow(&["get", "cj", "-w"]);
     assert_eq!(watch.next()[0], "NAME");
@@ -66,8 +69,9 @@ async fn a_watch_prints_a_row_for_each_change() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn describe_shows_the_events_of_the_object() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     cluster.kubectl_with(CRONJOB, &["create", "-f", "-"]).await.good();
     let uid = cluster.kubectl(&["get", "cj", "etl", "-o", "jsonpath={.metadata.uid}"]).await.good();
     let event = format!(
@@ -104,8 +108,9 @@ count: 1
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn discovery_lists_every_kind_and_the_server_reports_its_version() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let text = cluster.kubectl(&["api-resources"]).await.good();
     for row in [
         vec!["cronjobs", "cj", "batch/v1", "true", "CronJob"],

@@ -12,8 +12,9 @@ async fn field(cluster: &Cluster, path: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn apply_creates_leaves_alone_and_configures() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     assert_eq!(apply(&cluster, CRONJOB).await, "cronjob.batch/etl created");
     assert_eq!(apply(&cluster, CRONJOB).await, "cronjob.batch/etl unchanged");
     // One container changes, the other goes: both in one strategic patch.
@@ -36,8 +37,9 @@ async fn apply_creates_leaves_alone_and_configures() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn a_list_is_created_and_applied_item_by_item() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let items = [CRONJOB, VOLCANO_CRONJOB].map(|item| item.trim().replace('\n', "\n  "));
     let list = format!("apiVersion: v1\nkind: List\nitems:\n- {}\n- {}\n", items[0], items[1]);
     let created = cluster.kubectl_with(&list, &["create", "-f", "-"]).await.good();
@@ -51,8 +53,9 @@ async fn a_list_is_created_and_applied_item_by_item() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn each_type_of_patch_is_applied() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     apply(&cluster, CRONJOB).await;
     let patch = |kind: &'static str, text: &'static str| {
         let cluster = &cluster;
@@ -76,8 +79,9 @@ async fn each_type_of_patch_is_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn labels_and_annotations_change_without_a_new_generation() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     apply(&cluster, CRONJOB).await;
     let label = cluster.kubectl(&["label", "cj", "etl", "tier=gold"]).await.good();
     assert_eq!(label.trim(), "cronjob.batch/etl labeled");
@@ -91,8 +95,9 @@ async fn labels_and_annotations_change_without_a_new_generation() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn edit_and_replace_write_what_was_read() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     apply(&cluster, CRONJOB).await;
     let edit = ["edit", "cj", "etl"];
     let edited = cluster.kubectl_in("KUBE_EDITOR", "sed -i -e s/side/extra/", &edit).await.good();
@@ -109,8 +114,9 @@ async fn edit_and_replace_write_what_was_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn delete_waits_until_the_object_is_gone() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     apply(&cluster, CRONJOB).await;
     let gone = cluster.kubectl(&["delete", "cj", "etl"]).await.good();
     assert!(gone.starts_with(r#"cronjob.batch "etl" deleted"#), "{gone}");
@@ -128,8 +134,9 @@ async fn create(cluster: &Cluster, text: &str) -> Said {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn invalid_objects_are_rejected_with_upstreams_messages() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let bad = create(&cluster, &CRONJOB.replace("30 2 * * *", "61 * * * *")).await.bad();
     assert_eq!(
         bad.trim(),
@@ -173,8 +180,9 @@ async fn invalid_objects_are_rejected_with_upstreams_messages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn a_dry_run_on_the_server_validates_and_stores_nothing() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let dry = ["apply", "--dry-run=server", "-f", "-"];
     let said = cluster.kubectl_with(CRONJOB, &dry).await.good();
     assert_eq!(said.trim(), "cronjob.batch/etl created (server dry run)");
@@ -187,15 +195,17 @@ async fn a_dry_run_on_the_server_validates_and_stores_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn server_side_apply_is_rejected_with_a_reason() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let bad = cluster.kubectl_with(CRONJOB, &["apply", "--server-side", "-f", "-"]).await.bad();
     assert!(bad.contains("Server-side apply not available on the server"), "{bad}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs kubectl"]
 async fn every_sample_is_accepted_but_the_invalid_one() {
-    let Some(cluster) = Cluster::start().await else { return };
+    let cluster = Cluster::start().await;
     let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/config/samples");
     let said = cluster.kubectl(&["apply", "-R", "-f", samples]).await;
     assert!(said.out.lines().all(|line| line.ends_with(" created")), "{said:?}");

@@ -8,8 +8,9 @@ use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::process::text;
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn kubectl_reads_the_same_values_and_a_cluster_accepts_the_same_manifests() {
-    let Some(plane) = ControlPlane::start("manifests", Options::default()).await else { return };
+    let plane = ControlPlane::start(Options::default()).await;
     let values = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/commands/manifests/values.yaml");
     let theirs = plane.kubectl_ok(&["label", "--local", "-f", values, "a=b", "-o", "json"]);
     let theirs: Value = serde_json::from_str(&theirs).unwrap();

@@ -38,9 +38,9 @@ fn message(body: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn the_real_server_decides_who_reads_the_metrics() {
-    let name = "the_real_server_decides_who_reads_the_metrics";
-    let Some(plane) = ControlPlane::start(name, Options::default()).await else { return };
+    let plane = ControlPlane::start(Options::default()).await;
     std::fs::write(plane.path("roles.json"), roles()).unwrap();
     plane.kubectl_ok(&["apply", "-f", plane.path("roles.json").to_str().unwrap()]);
     let token = |account: &str| plane.kubectl_ok(&["create", "token", account, "--duration=1h"]).trim().to_owned();
@@ -82,16 +82,14 @@ fn head(page: &str, component: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn rejections_and_pages_read_like_those_of_the_built_in_controller_manager() {
-    let name = "rejections_and_pages_read_like_those_of_the_built_in_controller_manager";
-    let Some(mut plane) = ControlPlane::start(name, Options::default()).await else { return };
+    let mut plane = ControlPlane::start(Options::default()).await;
     let [theirs] = free_ports();
     let port = format!("--secure-port={theirs}");
     let cert_dir = format!("--cert-dir={}", plane.path("kcm-certificates").display());
     let flags = ["--bind-address=127.0.0.1", &port, &cert_dir];
-    if plane.start_controller_manager(name, "cronjob-controller", &flags).is_none() {
-        return;
-    }
+    plane.start_controller_manager("cronjob-controller", &flags);
     std::fs::write(plane.path("roles.json"), roles()).unwrap();
     plane.kubectl_ok(&["apply", "-f", plane.path("roles.json").to_str().unwrap()]);
     // Each reads the pages of both; the reviewer of the other test is enough to ask for either.

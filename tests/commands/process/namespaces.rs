@@ -112,12 +112,12 @@ async fn installations_divide_a_cluster_and_each_has_its_own_lease() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn roles_are_sufficient_and_a_forbidden_namespace_blocks_no_other() {
-    let name = "roles_are_sufficient_and_a_forbidden_namespace_blocks_no_other";
     let mut options = Options::without_accounts();
     // Fewer than the watches of ten namespaces.
     options.apiserver.push("--http2-max-streams-per-connection=40".to_owned());
-    let Some(plane) = ControlPlane::start(name, options).await else { return };
+    let plane = ControlPlane::start(options).await;
     let (client, kubeconfig) = (plane.client().await, plane.kubeconfig("team", "team", None));
     let granted = "a,b,c,d,e,f,g,h,i,j";
     for namespace in granted.split(',') {

@@ -39,9 +39,9 @@ fn install(plane: &ControlPlane, name: &str) -> Running {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn an_observer_allows_no_adoption_until_it_is_upgraded() {
-    let test = "an_observer_allows_no_adoption_until_it_is_upgraded";
-    let Some(plane) = ControlPlane::start(test, Options::without_accounts()).await else { return };
+    let plane = ControlPlane::start(Options::without_accounts()).await;
     let command = |line: &str, code: i32, expected: &[&str]| {
         let output = binary().env("KUBECONFIG", plane.admin_kubeconfig()).args(line.split(' ')).output().unwrap();
         let shown = text(&output.stdout) + &text(&output.stderr);

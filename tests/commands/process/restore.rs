@@ -48,9 +48,9 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn a_cronjob_created_right_after_a_restore_runs_although_resource_versions_repeat() {
-    let name = "a_cronjob_created_right_after_a_restore_runs_although_resource_versions_repeat";
-    let Some(mut plane) = ControlPlane::start(name, Options::without_accounts()).await else { return };
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
     let client = plane.client().await;
     let mut running = Running::start(
         binary()

@@ -141,6 +141,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4_000))]
 
     #[test]
+    #[ignore = "slow"]
     fn a_reconcile_keeps_its_invariants_on_any_input(
         (flavor, jobs) in prop::sample::select(&[Flavor::Kubernetes, Flavor::Volcano][..])
             .prop_flat_map(|flavor| (Just(flavor), prop::collection::vec(a_job(flavor), 0..6))),
@@ -193,6 +194,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn forbid_never_creates_beside_an_active_job(
         cronjob in a_cronjob(),
         live in a_cronjob(),

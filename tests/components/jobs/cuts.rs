@@ -221,6 +221,7 @@ fn without_an_interruption_every_pod_is_counted_and_loses_its_finalizer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recovers_from_any_single_interruption_with_any_cache() {
     for scenario in scenarios() {
         let length = play(&scenario, None);
@@ -270,6 +271,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_500))]
 
     #[test]
+    #[ignore = "slow"]
     fn recovers_from_any_number_of_interruptions_with_lagging_caches(
         scenario in prop::sample::select(scenarios().into_iter().map(|one| one.name).collect::<Vec<_>>()),
         moves in moves(),

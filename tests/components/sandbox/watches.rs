@@ -200,6 +200,7 @@ async fn a_watcher_that_the_log_has_left_behind_is_cut_off() {
 
 /// One run a minute, created and deleted in the same second, while the watch ends every 290 s: the two coincide at 1740 s.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn over_a_long_time_no_create_and_delete_pair_is_lost_between_watches() {
     const RUNS: usize = 2000;
     let sandbox = sandbox();

@@ -203,6 +203,7 @@ async fn deletions_that_fail_for_minutes_delay_no_run_whose_create_is_rejected_o
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn jobs_that_only_the_cache_still_shows_cost_one_request_and_no_event() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({}))).await;

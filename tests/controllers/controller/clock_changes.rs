@@ -55,6 +55,7 @@ async fn a_time_inside_the_autumn_overlap_comes_twice_and_a_step_of_half_hours_n
 const AT_THE_GAP: usize = 501;
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn across_the_spring_gap_each_run_starts_once_without_surplus_reconciles() {
     let mut world = World::new("2026-03-08T06:59:45Z");
     let schedules = ["0 2 * * *", "*/5 * * * *", "30 2 * * *"];

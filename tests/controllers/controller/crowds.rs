@@ -27,6 +27,7 @@ fn answers_after(world: &World, time: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn three_hundred_runs_due_at_once_start_within_ten_seconds_or_are_reported() {
     for refusing in [false, true] {
         let mut world = World::new("2026-03-01T23:59:30Z");
@@ -58,7 +59,7 @@ async fn three_hundred_runs_due_at_once_start_within_ten_seconds_or_are_reported
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "takes minutes; .ci/run includes it"]
+#[ignore = "slow"]
 async fn a_thousand_minutely_cronjobs_keep_pace_for_half_an_hour() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     for number in 0..1_000 {
@@ -91,7 +92,7 @@ async fn a_thousand_minutely_cronjobs_keep_pace_for_half_an_hour() {
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "takes minutes; .ci/run includes it"]
+#[ignore = "slow"]
 async fn a_new_cronjob_beside_twenty_thousand_runs_on_time_from_its_first_minute() {
     let mut world = World::new("2026-03-01T09:59:30Z");
     for number in 0..20_000 {
@@ -198,6 +199,7 @@ async fn a_slow_webhook_of_one_namespace_delays_no_run_of_another() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn beside_a_slow_webhook_the_many_runs_of_another_namespace_do_not_go_one_by_one() {
     // The second is longer than a request is waited for.
     for seconds in [29, 36] {

@@ -81,6 +81,7 @@ fn half_a_character_in_an_escape_is_an_error_that_names_the_field() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_namespace_that_never_ends_costs_one_try_for_each_run_and_no_warnings() {
     const CRONJOBS: u64 = 100;
     const MINUTES: u64 = 30;

@@ -13,6 +13,7 @@ use crate::controller::world::{
 };
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_schedule_edited_to_a_time_that_has_passed_waits_for_its_next_one() {
     // From, to, last run, the moment of the edit, the next run.
     let daily = ("33 16 * * *", "34 16 * * *", "2026-03-04T16:33:00Z", "2026-03-04T16:34:08Z", "2026-03-05T16:34:00Z");
@@ -71,6 +72,7 @@ async fn an_interval_keeps_its_phase_through_restarts_and_edits() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_schedule_made_a_thousand_times_denser_begins_at_its_next_minute_and_catches_up_nothing() {
     let mut world = World::new("2026-02-20T12:00:30Z");
     world.create(&cronjob("k", "0 0 1 * *", json!({}))).await;
@@ -133,6 +135,7 @@ async fn an_edit_that_a_read_shows_before_the_watch_does_starts_nothing_from_bef
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn an_edit_that_a_new_leader_reads_before_its_watch_shows_it_starts_nothing_from_before_it() {
     let mut replicas = Replicas::new("2026-03-01T11:00:30Z").await;
     replicas.world.create(&cronjob("k", "0 12 * * *", json!({}))).await;

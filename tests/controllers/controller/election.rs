@@ -353,6 +353,7 @@ async fn starts_after_a_hand_over_to_an_old_cache(old: Old, policy: &str) -> usi
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_stale_cache_does_not_repeat_a_run_whose_job_is_gone() {
     for policy in ["Allow", "Forbid", "Replace"] {
         for old in [
@@ -430,6 +431,7 @@ async fn suffer(replicas: &mut Replicas, team: &mut Vec<Replica>, rng: &mut StdR
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn under_random_faults_each_run_starts_once_and_only_the_leader_writes() {
     for seed in 0..4 {
         let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;

@@ -30,7 +30,7 @@ async fn create_all(world: &World) {
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "takes minutes; .ci/run includes it"]
+#[ignore = "slow"]
 async fn twenty_thousand_start_in_their_second_and_leave_nothing_behind() {
     let mut world = World::new("2026-03-01T11:58:00Z");
     create_all(&world).await;
@@ -64,6 +64,7 @@ async fn twenty_thousand_start_in_their_second_and_leave_nothing_behind() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn all_runs_of_a_burst_start_before_their_statuses_are_written_and_each_gets_an_event() {
     const DUE: usize = 3_000;
     /// Requests in flight at most, some of which are records while the last runs start.

@@ -246,6 +246,7 @@ async fn deleted_job_counts() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn without_the_finalizer_a_run_is_recorded_before_the_rest_of_the_burst_starts() {
     let mut world = World::new(&today("07:59:30"));
     world.denies_reviews = true;

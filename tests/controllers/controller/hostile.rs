@@ -249,11 +249,13 @@ fn null_is_read_as_unset() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_field_of_the_wrong_type_harms_its_object_alone() {
     judge_all(wrong_types()).await;
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn times_outside_every_calendar_affect_no_other_cronjob() {
     judge_all(strange_times()).await;
 }
@@ -264,6 +266,7 @@ async fn numbers_at_the_limits_of_their_types_keep_their_meaning() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn texts_of_any_length_and_content_affect_no_other_cronjob() {
     judge_all(strange_texts()).await;
 }
@@ -289,6 +292,7 @@ const JOB_FIELDS: [&str; 16] = [
 ];
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_job_that_cannot_be_read_stops_no_run_of_others_and_no_later_run() {
     let times = ["0000-01-01T00:00:00Z", "2262-04-12T00:00:00Z", "9999-12-31T23:59:59-00:01"].map(Value::from);
     let values: Vec<Value> = types().into_iter().chain(times).collect();
@@ -414,6 +418,7 @@ fn how_many_jobs(world: &World) -> usize {
 
 /// Each deletion takes 10 ms, so that a run comes due in the middle.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn sixty_thousand_finished_jobs_are_deleted_while_all_runs_start() {
     const HISTORY: i64 = 60_000;
     const BEYOND: i64 = 1_000;
@@ -441,6 +446,7 @@ async fn sixty_thousand_finished_jobs_are_deleted_while_all_runs_start() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn ten_thousand_active_jobs_are_kept_in_the_status_and_removed_in_one_write() {
     const ACTIVE: i64 = 10_000;
     let mut world = World::new("2026-03-01T10:00:30Z");

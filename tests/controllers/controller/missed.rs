@@ -62,6 +62,7 @@ async fn after_a_night_without_a_controller_the_newest_run_and_all_later_ones_st
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn after_days_of_suspension_one_run_is_made_up_for_if_its_deadline_allows_it() {
     // Two minutes after ten o'clock.
     for (deadline, made_up) in [(json!(null), true), (json!(119), false), (json!(121), true)] {

@@ -20,6 +20,7 @@ fn unrecorded_for_s(world: &World, job: &Value) -> Option<i64> {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn under_overload_runs_are_skipped_but_statuses_and_deletions_keep_up() {
     let mut world = World::new("2026-03-01T07:59:30Z");
     // Two requests a second are enough for the creates alone, and a run needs four.

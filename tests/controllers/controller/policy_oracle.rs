@@ -46,6 +46,7 @@ fn expected(case: &PolicyCase, slots: &[Slot], [down, up, end]: [Time; 3]) -> Ve
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn combinations_of_policies_start_exactly_the_runs_of_the_oracle() {
     for (period, (start, zone)) in (0..).zip(PERIODS) {
         let mut world = World::tidied_every(start, std::time::Duration::from_secs(3600));

@@ -11,6 +11,7 @@ use crate::controller::world::{World, at, cronjob, cronjobs, jobs};
 const STRANGERS: usize = 260_000;
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_quarter_of_a_million_foreign_jobs_cost_one_list_and_no_reconcile() {
     // The garbage collector of the server stays away: it would take half of them.
     let mut world = World::tidied_every("2026-03-01T10:00:30Z", Duration::from_secs(1_000_000));
@@ -45,7 +46,7 @@ async fn a_quarter_of_a_million_foreign_jobs_cost_one_list_and_no_reconcile() {
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "takes minutes; .ci/run includes it"]
+#[ignore = "slow"]
 async fn a_day_of_jobs_that_never_end_starts_them_all_and_leaves_an_object_that_can_be_written() {
     let mut world = World::new("2026-03-01T00:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Allow"}))).await;

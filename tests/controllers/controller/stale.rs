@@ -207,6 +207,7 @@ async fn a_job_watch_that_falls_silent_blocks_forbid_for_two_minutes_at_most() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_long_history_does_not_delay_a_due_run() {
     let mut world = World::new("2026-03-01T10:00:30Z");
     world.create(&cronjob("k", "* * * * *", json!({"successfulJobsHistoryLimit": 500}))).await;

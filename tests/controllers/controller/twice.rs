@@ -149,6 +149,7 @@ async fn a_status_write_that_fails_while_the_run_ends_delays_no_further_run() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn no_number_of_relists_repeats_a_recorded_run() {
     // Through the night in which Berlin's clocks go back.
     let mut world = World::new("2026-10-24T00:00:10Z");
@@ -243,7 +244,7 @@ async fn a_resync_that_still_shows_the_old_status_repeats_no_run() {
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "takes minutes; .ci/run includes it"]
+#[ignore = "slow"]
 async fn a_thousand_runs_whose_job_events_arrive_before_their_status_start_once_each() {
     let mut world = World::new("2026-03-01T00:00:30Z");
     for (name, policy) in [("allow", "Allow"), ("forbid", "Forbid")] {
@@ -281,6 +282,7 @@ async fn unfinished(world: &World) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn leaders_that_change_every_forty_five_seconds_never_run_two_where_overlaps_are_forbidden() {
     let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
     replicas.world.create(&lasting(cronjob("k", "* * * * *", json!({"concurrencyPolicy": "Forbid"})), "90s")).await;

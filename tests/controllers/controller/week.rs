@@ -77,7 +77,7 @@ fn minutes(due: Vec<WallTime>) -> Vec<WallTime> {
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "takes minutes; .ci/run includes it"]
+#[ignore = "slow"]
 async fn each_sample_starts_what_its_schedule_and_policy_say_for_a_week() {
     let mut world = World::new(START);
     let mut refused = Vec::new();

@@ -122,6 +122,7 @@ async fn a_status_write_is_cancelled_before_it_makes_the_next_run_miss_its_deadl
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn under_overload_nothing_piles_up_a_daily_run_is_on_time_and_lost_runs_are_missed() {
     const COUNT: usize = 100;
     let mut world = World::with_nodes();
@@ -161,6 +162,7 @@ async fn under_overload_nothing_piles_up_a_daily_run_is_on_time_and_lost_runs_ar
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn runs_that_an_overload_costs_are_announced_while_it_lasts() {
     const COUNT: usize = 100;
     let mut world = World::with_nodes();

@@ -94,6 +94,7 @@ fn pod_creates(world: &World) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn pods_wait_for_scheduler() {
     let world = World::new();
     let scheduler = Scheduler::start(&world);
@@ -122,6 +123,7 @@ async fn with_the_wait_turned_off_the_scheduler_gets_all_pods_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn without_a_scheduler_twenty_pods_are_created_a_second() {
     for (jobs, parallelism) in [(300, 1), (1, 300)] {
         let world = World::new();
@@ -152,6 +154,7 @@ async fn a_wide_job_keeps_the_scheduler_busy_and_holds_up_no_other_job_of_its_na
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn pods_of_another_scheduler_and_gated_pods_take_no_room() {
     let world = World::new();
     let scheduler = Scheduler::start(&world);
@@ -169,6 +172,7 @@ async fn pods_of_another_scheduler_and_gated_pods_take_no_room() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_webhook_that_hangs_for_one_namespace_slows_no_other_and_floods_nothing_afterwards() {
     let world = World::new();
     let scheduler = Scheduler::start(&world);
@@ -206,6 +210,7 @@ async fn a_job_that_is_suspended_or_deleted_while_it_waits_gets_no_pod() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_restart_in_a_burst_loses_and_repeats_no_pod() {
     let mut world = World::new();
     let scheduler = Scheduler::start(&world);
@@ -235,6 +240,7 @@ async fn a_job_spends_no_time_limit_and_no_status_write_while_it_waits() {
 
 /// A slow webhook makes the queue last for minutes with few Jobs.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_run_that_waits_for_more_than_five_minutes_is_neither_stuck_nor_timed_out() {
     let mut world = World::with_nodes();
     restart_with_all_controllers(&mut world).await;

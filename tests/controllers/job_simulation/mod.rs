@@ -1,7 +1,8 @@
-//! Every Pod counted once: the production Job controller in a simulated world that is out to make it fail, judged by an oracle that shares
-//! no code with its decisions. docs/development/simulation.md says how to read and repeat a run.
+//! The production Job controller must count every Pod once under injected faults. The oracle shares no code with its
+//! decisions. docs/development/simulation.md explains how to read and repeat a run.
 //!
-//! `SIM_SEEDS=A..B SIM_HOURS=H cargo test --release --test controllers job_simulation -- --nocapture` chooses seeds and length.
+//! `SIM_SEEDS=A..B SIM_HOURS=H cargo test --release --test controllers job_simulation -- --ignored --nocapture`
+//! chooses the seeds.
 
 mod deeds;
 #[path = "../../simulation/engine/mod.rs"]
@@ -39,7 +40,7 @@ impl Subject for Jobs {
     const RECORDED: &'static [&'static str] = &["jobs", "pods", "namespaces", "resourcequotas", "leases"];
     const COUNTS: [(&'static str, &'static str); 3] =
         [("ended", "Pods ended"), ("counted", "counted"), ("uncounted", "rightly not counted")];
-    const COMMAND: &'static str = "cargo test --release --test controllers job_simulation -- --nocapture";
+    const COMMAND: &'static str = "cargo test --release --test controllers job_simulation -- --ignored --nocapture";
 
     fn setting(_seed: u64) -> Setting {
         let about_jobs = |serves: Serves| matches!(serves, Serves::Jobs | Serves::ExpiredJobs);
@@ -87,11 +88,13 @@ impl Subject for Jobs {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_seed_miscounts_a_pod() {
     seeds::run_as_wished::<Jobs>();
 }
 
 #[test]
+#[ignore = "slow"]
 fn regression_seeds_pass() {
     seeds::check_regressions::<Jobs>(&[
         (581, 1), // A replacement Pod was delayed.
@@ -99,6 +102,7 @@ fn regression_seeds_pass() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_seed_repeats_byte_for_byte() {
     seeds::check_repetition::<Jobs>(&[0, 1, 2]);
 }

@@ -54,6 +54,7 @@ async fn edit(world: &World, dice: &mut StdRng, number: usize) {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn nothing_differs_over_random_cronjobs_and_edits() {
     let (mut instants, mut started) = (0, 0);
     for seed in 0..12 {
@@ -154,6 +155,7 @@ async fn an_outage_of_the_server_piles_nothing_up_and_no_run_is_reported_as_not_
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn twenty_thousand_due_at_once_are_judged_and_leave_nothing_behind() {
     let count = 20_000;
     let mut world = World::new("2026-03-01T10:58:00Z");

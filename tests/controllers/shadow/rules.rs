@@ -300,6 +300,7 @@ fn every_other_rule_has_a_test_here() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn history_in_portions_comes_to_the_same_deletions() {
     let mut scene = Scene::new(false, START, "0 0 1 1 *", json!({"successfulJobsHistoryLimit": 200})).await;
     for minute in 0..70 {

@@ -46,9 +46,9 @@ async fn the_sandbox_responds_as_the_real_server_does() {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn the_recorded_responses_are_those_of_the_real_server() {
-    let test = "conformance";
-    let Some(plane) = ControlPlane::start(test, Options::default()).await else { return };
+    let plane = ControlPlane::start(Options::default()).await;
     let definitions = concat!(env!("CARGO_MANIFEST_DIR"), "/config/crd");
     plane.kubectl_ok(&["apply", "-f", definitions]);
     plane.kubectl_ok(&["wait", "--for=condition=Established", "--timeout=30s", "-f", definitions]);

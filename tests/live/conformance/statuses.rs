@@ -41,8 +41,9 @@ impl<S: Server> Side<S> {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn statuses_drawn_at_random_are_judged_alike() {
-    let Some(plane) = ControlPlane::start("statuses", Options::default()).await else { return };
+    let plane = ControlPlane::start(Options::default()).await;
     let (mut real, mut sandbox) = (Side::new(Real::new(&plane).await), Side::new(Sandboxed::new()));
     let seed = std::env::var(SEED).map_or(1, |seed| seed.parse().unwrap());
     let mut random = StdRng::seed_from_u64(seed);

@@ -33,6 +33,7 @@ async fn every_scenario_holds_on_the_sandbox() {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn every_scenario_holds_on_a_real_control_plane() {
     hold_on_a_real_control_plane(selected(), true, &[]).await;
     // One after the other: a machine with two cores has its hands full with one server.
@@ -43,10 +44,11 @@ async fn every_scenario_holds_on_a_real_control_plane() {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn every_policy_holds_on_a_real_control_plane_in_both_modes() {
     for (mode, built_in) in [("all", ",job-controller"), ("marked", ",job-controller,cronjob-controller")] {
-        let Some(plane) = Plane::start("e2e", &[]).await else { return };
-        let Some(()) = plane.start_built_in("e2e", built_in) else { return };
+        let plane = Plane::start(&[]).await;
+        plane.start_built_in(built_in);
         plane.allow_calendars();
         let plane = Arc::new(plane);
         let kubelet = plane.start_kubelet();
@@ -61,8 +63,8 @@ async fn every_policy_holds_on_a_real_control_plane_in_both_modes() {
 
 /// Plays these rows, with the built-in Job controller beside ours or without, which gets `flags`.
 async fn hold_on_a_real_control_plane(rows: Vec<&'static Scenario>, built_in_jobs: bool, flags: &[&str]) {
-    let Some(plane) = Plane::start("e2e", &[]).await else { return };
-    let Some(()) = plane.start_others("e2e", built_in_jobs) else { return };
+    let plane = Plane::start(&[]).await;
+    plane.start_others(built_in_jobs);
     let plane = Arc::new(plane);
     let kubelet = plane.start_kubelet();
     let stages = suite::prepare(plane.clone(), rows).await;

@@ -48,11 +48,10 @@ pub(crate) struct Plane {
 }
 
 impl Plane {
-    /// A server with `flags`, Volcano's definitions and [`documents`] applied; no controllers yet. `None` after `test` has named
-    /// itself as skipped.
-    pub(crate) async fn start(test: &str, flags: &[&str]) -> Option<Self> {
+    /// A server with `flags`, Volcano's definitions and [`documents`] applied; no controllers yet.
+    pub(crate) async fn start(flags: &[&str]) -> Self {
         let options = Options { apiserver: flags.iter().map(|&flag| flag.to_owned()).collect() };
-        let plane = ControlPlane::start(test, options).await?;
+        let plane = ControlPlane::start(options).await;
         plane.kubectl_ok(&["apply", "-f", &file("config/crd")]);
         plane.kubectl_ok(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=60s"]);
         let documents = documents();
@@ -62,7 +61,7 @@ impl Plane {
         let client = plane.client().await;
         let deployment = documents.into_iter().find(|document| document["kind"] == "Deployment").unwrap();
         let (clock, patience_ms, etcd) = (Clock::system(), AtomicU64::new(60_000), plane.etcd.clone());
-        Some(Self { plane: Mutex::new(plane), client, clock, patience_ms, deployment, etcd })
+        Self { plane: Mutex::new(plane), client, clock, patience_ms, deployment, etcd }
     }
 
     /// From now on things that wait for no due instant must come about within `patience`.
@@ -70,10 +69,9 @@ impl Plane {
         self.patience_ms.store(patience.as_millis().try_into().unwrap(), Ordering::Relaxed);
     }
 
-    /// Starts kube-controller-manager without its namespace controller, and with the one for Jobs if `jobs`. `None` after `test` has named
-    /// itself as skipped.
-    pub(crate) fn start_others(&self, test: &str, jobs: bool) -> Option<()> {
-        self.start_built_in(test, if jobs { ",job-controller" } else { "" })
+    /// Starts kube-controller-manager without its namespace controller, and with the one for Jobs if `jobs`.
+    pub(crate) fn start_others(&self, jobs: bool) {
+        self.start_built_in(if jobs { ",job-controller" } else { "" });
     }
 
     /// Grants the optional permission to read calendars.
@@ -85,9 +83,9 @@ impl Plane {
     }
 
     /// Like [`Self::start_others`], with `more` controllers, each after a comma.
-    pub(crate) fn start_built_in(&self, test: &str, more: &str) -> Option<()> {
+    pub(crate) fn start_built_in(&self, more: &str) {
         let controllers = format!("{OTHERS}{more}");
-        self.plane.lock().unwrap().start_controller_manager(test, &controllers, OTHERS_FLAGS)
+        self.plane.lock().unwrap().start_controller_manager(&controllers, OTHERS_FLAGS);
     }
 
     pub(crate) fn start_kubelet(&self) -> tokio::task::JoinHandle<()> {
@@ -238,7 +236,7 @@ impl Cluster for Plane {
 
     fn empty_namespaces(&self) {
         let mut plane = self.plane.lock().unwrap();
-        plane.start_controller_manager("e2e", "namespace-controller", OTHERS_FLAGS).expect("it was there before");
+        plane.start_controller_manager("namespace-controller", OTHERS_FLAGS);
     }
 
     fn prunes_pod_templates(&self) -> bool {

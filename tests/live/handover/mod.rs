@@ -60,13 +60,14 @@ impl Blow {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn no_run_is_lost_or_repeated_however_leaders_end() {
     turns::take(Load::Alone);
     let handovers: usize = setting("HANDOVERS").unwrap_or(12);
     let seed = setting("HANDOVER_SEED").unwrap_or_else(|| SysRng.try_next_u64().unwrap() % 1_000_000);
     let audit = Audit::new();
     let options = Options { apiserver: audit.flags() };
-    let Some(plane) = ControlPlane::start("handover", options).await else { return };
+    let plane = ControlPlane::start(options).await;
     println!("{handovers} hand-overs, HANDOVER_SEED={seed}");
     let (clock, mut rng) = (Clock::system(), StdRng::seed_from_u64(seed));
     let client = plane.client().await;

@@ -21,8 +21,9 @@ fn a_change_needs_exactly_one_selection() {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn the_commands_work_without_a_controller() {
-    let Some(plane) = ControlPlane::start("managed commands", Options::without_accounts()).await else { return };
+    let plane = ControlPlane::start(Options::without_accounts()).await;
     plane.ctl("create -f config/crd -f deploy/install-managed.yaml");
     plane.ctl("wait --for=condition=Established -f config/crd");
     for api in APIS {

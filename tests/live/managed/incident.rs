@@ -22,8 +22,9 @@ fn start_controller(plane: &ControlPlane) -> KillOnDrop {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn one_command_answers_each_question_after_a_restart_without_events() {
-    let Some(plane) = ControlPlane::start("incident", Options::without_accounts()).await else { return };
+    let plane = ControlPlane::start(Options::without_accounts()).await;
     TaskTracker::new().spawn(kubelet::run(plane.client().await));
     plane.ctl("create -f config/crd");
     plane.ctl("wait --for=condition=Established -f config/crd");

@@ -20,7 +20,6 @@ use crate::support::kubelet::{self, OUTCOME};
 use crate::support::process::{KillOnDrop, binary, text};
 use crate::support::turns::{self, Load};
 
-const TEST: &str = "managed lifecycle";
 const CHART: &str = "deploy/helm/cronjob-controller";
 const NAME: &str = "cronjob-controller";
 /// The CronJob whose runs wait until the test ends the previous one.
@@ -53,7 +52,7 @@ struct Scenario {
 
 impl Scenario {
     fn helm(&self, line: &str) -> Command {
-        let mut command = Command::new(find(TEST, "helm").unwrap());
+        let mut command = Command::new(find("helm"));
         command.env_clear().env("HOME", self.plane.path("")).env("KUBECONFIG", self.plane.admin_kubeconfig());
         command.args(line.split(' ')).args(["--namespace", NAMESPACE]);
         command
@@ -155,12 +154,12 @@ fn kill(pid: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[ignore = "needs a control plane"]
 async fn no_run_is_lost_or_repeated_from_install_to_uninstall() {
     turns::take(Load::Timed);
-    let Some(_) = find(TEST, "helm") else { return };
-    let Some(mut plane) = ControlPlane::start(TEST, Options::without_accounts()).await else { return };
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
     let built_in = "cronjob,job,garbagecollector,ttl-after-finished";
-    let Some(()) = plane.start_controller_manager(TEST, built_in, &[]) else { return };
+    plane.start_controller_manager(built_in, &[]);
     TaskTracker::new().spawn(kubelet::run(plane.client().await));
     let mut it = Scenario { runs: Runs::watch(plane.client().await), plane };
     let size = fleet().len();

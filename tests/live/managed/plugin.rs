@@ -61,7 +61,7 @@ impl ControlPlane {
     /// kubectl, with the plugin and this control plane's directory on the PATH.
     pub(crate) fn kubectl_with_plugin(&self) -> Command {
         let path = std::env::join_paths([Path::new(PLUGIN).parent().unwrap(), &self.path("")]).unwrap();
-        let mut command = Command::new(find("kubectl cron", "kubectl").unwrap());
+        let mut command = Command::new(find("kubectl"));
         command.env_clear().env("PATH", path).env("HOME", self.path("")).env("KUBECONFIG", self.admin_kubeconfig());
         command
     }

@@ -10,11 +10,10 @@ use crate::support::installed::pod_template;
 use crate::support::kubelet;
 use crate::support::process::text;
 
-const TEST: &str = "kubectl cron without our controller";
-
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn the_plugin_works_beside_the_built_in_controllers() {
-    let Some(mut plane) = ControlPlane::start(TEST, Options::without_accounts()).await else { return };
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
     TaskTracker::new().spawn(kubelet::run(plane.client().await));
     plane.ctl("create -f config/crd");
     plane.ctl("wait --for=condition=Established -f config/crd");
@@ -30,7 +29,7 @@ async fn the_plugin_works_beside_the_built_in_controllers() {
     plane.create_due("full", &daily(APIS[0], "backup", due), due, 1);
     assert_eq!(verdict(&plane.cron_json("explain backup -A")["run"]), json!(["Waiting", null, "inferred"]));
     a_run_that_is_still_due_is_not_set_off(&plane);
-    let Some(()) = plane.start_controller_manager(TEST, "cronjob,job", &[]) else { return };
+    plane.start_controller_manager("cronjob,job", &[]);
     let has_settled = || {
         plane.cron_column("list", "health") == json!(["Healthy", "Failing", "Healthy"])
             && plane.cron_column("list", "lastSuccessfulTime")[0].is_string()

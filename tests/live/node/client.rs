@@ -11,7 +11,6 @@ use cronjob_controller::clock::Clock;
 use serde_json::{Deserializer, Value};
 
 use crate::support::process::{KillOnDrop, text};
-use crate::support::skip::skip;
 
 /// Ends a wait that would never end. It is far above what a busy machine needs.
 const TIMEOUT: Duration = Duration::from_secs(240);
@@ -24,15 +23,11 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// The node that `CRONJOB_NODE` names. Without one, `test` is skipped, or fails if `CRONJOB_REQUIRE_NODE=1`.
-    pub(crate) fn find(test: &str) -> Option<Self> {
-        let Some(state) = env::var_os("CRONJOB_NODE") else {
-            let why = "no node in CRONJOB_NODE: run `.ci/run controlplane node` as root";
-            assert!(env::var_os("CRONJOB_REQUIRE_NODE").is_none_or(|value| value != "1"), "{test}: {why}");
-            skip(test, why);
-            return None;
-        };
-        Some(Self { state: std::fs::canonicalize(state).unwrap(), namespace: "default".to_owned() })
+    /// The node that `CRONJOB_NODE` names.
+    pub(crate) fn find() -> Self {
+        let state = env::var_os("CRONJOB_NODE");
+        let state = state.expect("no node in CRONJOB_NODE: run `.ci/run controlplane node` as root");
+        Self { state: std::fs::canonicalize(state).unwrap(), namespace: "default".to_owned() }
     }
 
     pub(crate) fn in_namespace(&self, namespace: &str) -> Self {

@@ -58,8 +58,9 @@ fn selected_cases() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs a node"]
 fn the_managed_preset_runs_containers_on_a_real_node() {
-    let Some(node) = Node::find("the_managed_preset_runs_containers_on_a_real_node") else { return };
+    let node = Node::find();
     let selected = selected_cases();
     let is_selected = |name: &str| selected.iter().any(|it| it == name);
     if is_selected(README) {

@@ -26,8 +26,6 @@ const QUIET: Duration = Duration::from_secs(6);
 
 /// What is compared.
 pub(crate) struct Compared {
-    /// For the word that it was skipped.
-    pub(crate) test: &'static str,
     /// Their controllers, by the names of kube-controller-manager.
     pub(crate) theirs: &'static str,
     /// Flags that let ours do the same.
@@ -42,28 +40,27 @@ pub(crate) struct Plane {
 }
 
 impl Plane {
-    /// Two fresh ones at work, the first with their controllers, the second with ours; `None` after the test has named itself as
-    /// skipped.
-    pub(crate) async fn pair(compared: &Compared) -> Option<[Self; 2]> {
+    /// Two fresh ones at work, the first with their controllers, the second with ours.
+    pub(crate) async fn pair(compared: &Compared) -> [Self; 2] {
         turns::take(Load::Timed);
-        let Compared { test, theirs: controllers, ours: flags } = compared;
-        let mut theirs = Self::start(test).await?;
-        let mut ours = Self::start(test).await?;
-        theirs.plane.start_controller_manager(test, &format!("{controllers},{COLLECTOR}"), &THEIR_FLAGS)?;
-        ours.plane.start_controller_manager(test, COLLECTOR, &THEIR_FLAGS)?;
+        let Compared { theirs: controllers, ours: flags } = compared;
+        let mut theirs = Self::start().await;
+        let mut ours = Self::start().await;
+        theirs.plane.start_controller_manager(&format!("{controllers},{COLLECTOR}"), &THEIR_FLAGS);
+        ours.plane.start_controller_manager(COLLECTOR, &THEIR_FLAGS);
         let mut command = Command::new(env!("CARGO_BIN_EXE_cronjob-controller"));
         command.arg("run").arg(format!("--kubeconfig={}", ours.plane.admin_kubeconfig().display()));
         command.args(["--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=0"]);
         ours.plane.spawn("ours", command.args(*flags));
-        Some([theirs, ours])
+        [theirs, ours]
     }
 
-    async fn start(test: &str) -> Option<Self> {
-        let plane = ControlPlane::start(test, Options::without_accounts()).await?;
+    async fn start() -> Self {
+        let plane = ControlPlane::start(Options::without_accounts()).await;
         let client = plane.client().await;
         let this = Self { plane, client, watches: Vec::new() };
         this.send("POST", "/api/v1/namespaces", &json!({ "metadata": { "name": NAMESPACE } })).await.unwrap();
-        Some(this)
+        this
     }
 
     /// The end of what our controller has logged.

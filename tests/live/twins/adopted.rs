@@ -8,6 +8,7 @@ use super::servers::{Server, controller};
 use super::world::World;
 use super::{UNTHROTTLED, seed};
 use crate::support::controlplane::{ControlPlane, Options};
+use crate::support::turns::{self, Load};
 
 const PAIRS: usize = 10;
 /// `Replace` and a deleted Job are left out, because there the decision itself needs a GET.
@@ -27,11 +28,12 @@ fn adopt_and_report(cronjob: &mut Value) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn reporting_delays_no_run_while_its_requests_are_slow() {
-    const TEST: &str = "twins::adopted";
-    let Some(seed) = seed(TEST) else { return };
-    let Some(mut plane) = ControlPlane::start(TEST, Options::default()).await else { return };
-    let Some(()) = plane.start_controller_manager(TEST, "cronjob-controller", &UNTHROTTLED) else { return };
+    turns::take(Load::Timed);
+    let seed = seed();
+    let mut plane = ControlPlane::start(Options::default()).await;
+    plane.start_controller_manager("cronjob-controller", &UNTHROTTLED);
     let client = plane.client().await;
     let (receiver, proxy) = (Server::receiver().await, Server::slow_proxy(client.clone()).await);
     let kind = Kind::Kubernetes;

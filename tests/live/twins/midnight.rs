@@ -13,12 +13,12 @@ use http::Method;
 use serde_json::{Value, json};
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
-use super::seed;
 use super::servers::{Server, controller};
 use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::installed::pod_template;
 use crate::support::kubelet;
 use crate::support::request::request;
+use crate::support::turns::{self, Load};
 
 struct Midnight {
     plane: ControlPlane,
@@ -31,12 +31,12 @@ struct Midnight {
 }
 
 impl Midnight {
-    async fn start(test: &str) -> Option<Self> {
-        seed(test)?;
+    async fn start() -> Self {
+        turns::take(Load::Timed);
         let cronjobs: usize = std::env::var("CRONJOB_TWINS_MIDNIGHT").map_or(100, |count| count.parse().unwrap());
-        let mut plane = ControlPlane::start(test, Options::without_accounts()).await?;
+        let mut plane = ControlPlane::start(Options::without_accounts()).await;
         let limits = [format!("--kube-api-qps={}", cronjobs / 50), format!("--kube-api-burst={}", cronjobs * 3 / 100)];
-        plane.start_controller_manager(test, "cronjob,job", &limits.each_ref().map(String::as_str))?;
+        plane.start_controller_manager("cronjob,job", &limits.each_ref().map(String::as_str));
         let controller_manager = *plane.pids().last().unwrap();
         let kubelet = AbortOnDropHandle::new(TaskTracker::new().spawn(kubelet::run(plane.client().await)));
         let bodies = Arc::<Mutex<Vec<Value>>>::default();
@@ -47,7 +47,7 @@ impl Midnight {
 
         let soon = Clock::system().wall() + TimeDelta::seconds(15 + cronjobs as i64 / 10);
         let due = soon.duration_round_up(TimeDelta::minutes(1)).unwrap();
-        Some(Self { plane, cronjobs, due, controller_manager, bodies, _receiver: receiver, _kubelet: kubelet })
+        Self { plane, cronjobs, due, controller_manager, bodies, _receiver: receiver, _kubelet: kubelet }
     }
 
     async fn create(&self, namespace: &str, names: impl IntoIterator<Item = String>, outcome: &str) {
@@ -102,8 +102,9 @@ impl Midnight {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn a_midnight_reports_exactly_its_broken_cronjobs() {
-    let Some(midnight) = Midnight::start("a_midnight_reports_exactly_its_broken_cronjobs").await else { return };
+    let midnight = Midnight::start().await;
     midnight.create_namespace_without("no-jobs", "count/jobs.batch");
     midnight.create_namespace_without("no-pods", "pods");
     for namespace in ["default", "no-jobs", "no-pods"] {
@@ -123,9 +124,9 @@ async fn a_midnight_reports_exactly_its_broken_cronjobs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn a_controller_manager_that_stops_in_a_midnight_is_reported_as_one_cause() {
-    const TEST: &str = "a_controller_manager_that_stops_in_a_midnight_is_reported_as_one_cause";
-    let Some(midnight) = Midnight::start(TEST).await else { return };
+    let midnight = Midnight::start().await;
     midnight.create_healthy().await;
     midnight.wait(10, "half of the Jobs", || midnight.with_status("lastScheduleTime") > midnight.cronjobs / 2).await;
     assert_eq!(midnight.posts(), [""; 0]);

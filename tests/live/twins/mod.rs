@@ -1,7 +1,7 @@
 //! Two worlds that differ only in what this controller observes, reports or replaces, and that must agree.
 //!
 //! They run against the real kube-controller-manager, and the first also against Volcano's. `.ci/run controlplane twins`
-//! runs them. `CRONJOB_TWINS_SEED` chooses the script; without it they are skipped, because they need idle cores.
+//! runs them. They need idle cores. `CRONJOB_TWINS_SEED` chooses the script.
 
 mod adopted;
 mod conflicts;
@@ -15,18 +15,10 @@ mod script;
 mod servers;
 mod world;
 
-use crate::support::skip::skip;
-use crate::support::turns::{self, Load};
-
 /// The limits of the built-in controllers would make one twin wait for the other.
 const UNTHROTTLED: [&str; 3] = ["--kube-api-qps=500", "--kube-api-burst=1000", "--concurrent-cron-job-syncs=20"];
 
-/// The seed of the script, or `None` after `test` has reported that it is skipped.
-fn seed(test: &str) -> Option<u64> {
-    let Ok(seed) = std::env::var("CRONJOB_TWINS_SEED") else {
-        skip(test, "no CRONJOB_TWINS_SEED: run `.ci/run controlplane twins`");
-        return None;
-    };
-    turns::take(Load::Timed);
-    Some(seed.parse().expect("CRONJOB_TWINS_SEED is a number"))
+/// The seed of the script.
+fn seed() -> u64 {
+    std::env::var("CRONJOB_TWINS_SEED").map_or(1, |seed| seed.parse().expect("CRONJOB_TWINS_SEED is a number"))
 }

@@ -1,6 +1,5 @@
 //! CronJobs that the built-in controller runs alone, and the same observed with receivers.
 
-use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use chrono::TimeDelta;
@@ -13,7 +12,8 @@ use super::world::World;
 use super::{UNTHROTTLED, seed};
 use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::process::KillOnDrop;
-use crate::support::skip::skip;
+use crate::support::turns::{self, Load};
+use crate::volcano::find_volcano;
 
 const PAIRS: usize = 50;
 const POLICIES: [&str; 4] = ["Forbid", "Allow", "Forbid", "Replace"];
@@ -34,27 +34,27 @@ const OBSERVER: &str = "observer";
 const MOST_CONFLICTS: usize = 3;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn observing_changes_no_run_of_the_built_in_controller() {
-    const TEST: &str = "twins::observed";
-    let Some(seed) = seed(TEST) else { return };
-    let Some((mut plane, audit)) = start_plane(TEST).await else { return };
+    turns::take(Load::Timed);
+    let seed = seed();
+    let (mut plane, audit) = start_plane().await;
     let controllers = "cronjob-controller,ttl-after-finished-controller,garbage-collector-controller";
-    let Some(()) = plane.start_controller_manager(TEST, controllers, &UNTHROTTLED) else { return };
+    plane.start_controller_manager(controllers, &UNTHROTTLED);
     compare(&plane, &audit, Kind::Kubernetes, seed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Volcano"]
 async fn observing_changes_no_run_of_volcano() {
-    const TEST: &str = "twins::volcano";
-    let Some(volcano) = std::env::var_os("CRONJOB_VOLCANO").map(PathBuf::from) else {
-        return skip(TEST, "no Volcano in CRONJOB_VOLCANO: run `.ci/run controlplane volcano`");
-    };
-    let Some(seed) = seed(TEST) else { return };
-    let Some((mut plane, audit)) = start_plane(TEST).await else { return };
+    let volcano = find_volcano();
+    turns::take(Load::Timed);
+    let seed = seed();
+    let (mut plane, audit) = start_plane().await;
     let crds = volcano.join("crds").display().to_string();
     plane.kubectl_ok(&["create", "--filename", &crds]);
     plane.kubectl_ok(&["wait", "--for=condition=Established", "--filename", &crds]);
-    let Some(()) = plane.start_controller_manager(TEST, "garbage-collector-controller", &UNTHROTTLED) else { return };
+    plane.start_controller_manager("garbage-collector-controller", &UNTHROTTLED);
     let mut manager = Command::new(volcano.join("vc-controller-manager"));
     manager.args(["--leader-elect=false", "--controllers=+cronjob-controller,+gc-controller"]);
     manager.args(["--kube-api-qps=500", "--kube-api-burst=1000", "--worker-threads-for-cronjob=20"]);
@@ -62,10 +62,10 @@ async fn observing_changes_no_run_of_volcano() {
     compare(&plane, &audit, Kind::Volcano, seed).await;
 }
 
-async fn start_plane(test: &str) -> Option<(ControlPlane, AuditLog)> {
+async fn start_plane() -> (ControlPlane, AuditLog) {
     let audit = AuditLog::new();
-    let plane = ControlPlane::start(test, Options { apiserver: audit.flags().to_vec() }).await?;
-    Some((plane, audit))
+    let plane = ControlPlane::start(Options { apiserver: audit.flags().to_vec() }).await;
+    (plane, audit)
 }
 
 async fn compare(plane: &ControlPlane, audit: &AuditLog, kind: Kind, seed: u64) {

@@ -4,11 +4,12 @@ use cronjob_controller::jobs::names::MANAGED_BY_US;
 use serde_json::{Value, json};
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
+use super::UNTHROTTLED;
 use super::servers::controller;
-use super::{UNTHROTTLED, seed};
 use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::installed::pod_template;
 use crate::support::kubelet::{self, OUTCOME};
+use crate::support::turns::{self, Load};
 
 const OURS: &str = "ours";
 const THIRD_PARTY: &str = "archiver";
@@ -124,11 +125,11 @@ async fn story(plane: &ControlPlane, managed_by: Option<&str>, way: Way, outcome
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn the_marks_of_a_third_party_on_a_pod_work_as_under_the_built_in_job_controller() {
-    const TEST: &str = "twins::pods";
-    let Some(_) = seed(TEST) else { return };
-    let Some(mut plane) = ControlPlane::start(TEST, Options::without_accounts()).await else { return };
-    let Some(()) = plane.start_controller_manager(TEST, "job-controller", &UNTHROTTLED) else { return };
+    turns::take(Load::Timed);
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
+    plane.start_controller_manager("job-controller", &UNTHROTTLED);
     plane.spawn(OURS, &mut controller(&plane.admin_kubeconfig(), &["--controllers=kubernetes-job"]));
     let _kubelet = AbortOnDropHandle::new(TaskTracker::new().spawn(kubelet::run(plane.client().await)));
     for way in [Way::Patch, Way::Apply] {

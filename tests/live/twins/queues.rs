@@ -23,6 +23,7 @@ use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::installed::pod_template;
 use crate::support::kubelet::{self, OUTCOME};
 use crate::support::request::request;
+use crate::support::turns::{self, Load};
 use crate::support::watch::{Seen, follow};
 use crate::webhook::LABEL;
 
@@ -174,12 +175,13 @@ impl Deed {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn behind_a_slow_webhook_on_jobs_no_run_is_lost_repeated_or_requested_against_its_cronjob() {
-    const TEST: &str = "twins::queues::jobs";
     const EACH: usize = 4;
-    let Some(seed) = seed(TEST) else { return };
-    let Some(mut plane) = ControlPlane::start(TEST, Options::without_accounts()).await else { return };
-    let Some(()) = plane.start_controller_manager(TEST, "cronjob-controller", &UNTHROTTLED) else { return };
+    turns::take(Load::Timed);
+    let seed = seed();
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
+    plane.start_controller_manager("cronjob-controller", &UNTHROTTLED);
     let delay = Duration::from_secs(6);
     let sides = [Side::new(&plane, OURS, "jobs", delay).await, Side::new(&plane, BUILT_IN, "jobs", delay).await];
     let leader = start_ours(&mut plane, OURS);
@@ -264,14 +266,12 @@ async fn work_until(side: &Side, end: DateTime<Utc>) -> (usize, usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn behind_a_hanging_webhook_on_pods_the_queue_uses_up_no_active_deadline() {
-    const TEST: &str = "twins::queues::pods";
     const COUNT: usize = 20;
-    let Some(_) = seed(TEST) else { return };
-    let Some(mut plane) = ControlPlane::start(TEST, Options::without_accounts()).await else { return };
-    let Some(()) = plane.start_controller_manager(TEST, "cronjob-controller,job-controller", &UNTHROTTLED) else {
-        return;
-    };
+    turns::take(Load::Timed);
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
+    plane.start_controller_manager("cronjob-controller,job-controller", &UNTHROTTLED);
     let hang = Duration::from_secs(3600);
     let sides = [Side::new(&plane, OURS, "pods", hang).await, Side::new(&plane, BUILT_IN, "pods", hang).await];
     start_ours(&mut plane, OURS);

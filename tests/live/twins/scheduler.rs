@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::seed;
 use super::servers::controller;
 use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::installed::pod_template;
 use crate::support::request::request;
 use crate::support::scheduler::create_node;
+use crate::support::turns::{self, Load};
 
 const JOBS: usize = 700;
 /// Every tenth Job fits no Node.
@@ -26,11 +26,11 @@ fn placements(plane: &ControlPlane) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn a_burst_keeps_the_queue_of_kube_scheduler_short() {
-    const TEST: &str = "a_burst_keeps_the_queue_of_kube_scheduler_short";
-    let Some(_) = seed(TEST) else { return };
-    let Some(mut plane) = ControlPlane::start(TEST, Options::without_accounts()).await else { return };
-    let Some(()) = plane.start_scheduler(TEST, SCHEDULER_QPS) else { return };
+    turns::take(Load::Timed);
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
+    plane.start_scheduler(SCHEDULER_QPS);
     let client = plane.client().await;
     for number in 0..7 {
         create_node(client.clone(), format!("node-{number}")).await;

@@ -9,9 +9,12 @@ use std::thread;
 
 use crate::node::client::Node;
 use crate::support::process::KillOnDrop;
-use crate::support::skip::skip;
 
-const TEST: &str = "causes_and_adoption_are_right_beside_volcano";
+/// The folder with Volcano's programs and CRDs.
+pub(crate) fn find_volcano() -> PathBuf {
+    let folder = std::env::var_os("CRONJOB_VOLCANO");
+    folder.expect("no Volcano in CRONJOB_VOLCANO: run `.ci/run controlplane volcano` as root").into()
+}
 
 fn start(node: &Node, program: &str, flags: &[&str]) -> KillOnDrop {
     let name = program.rsplit('/').next().unwrap();
@@ -20,11 +23,10 @@ fn start(node: &Node, program: &str, flags: &[&str]) -> KillOnDrop {
 }
 
 #[test]
+#[ignore = "needs Volcano"]
 fn causes_and_adoption_are_right_beside_volcano() {
-    let Some(volcano) = std::env::var_os("CRONJOB_VOLCANO").map(PathBuf::from) else {
-        return skip(TEST, "no Volcano in CRONJOB_VOLCANO: run `.ci/run controlplane volcano` as root");
-    };
-    let Some(node) = Node::find(TEST) else { return };
+    let volcano = find_volcano();
+    let node = Node::find();
     let path = |name| volcano.join(name).to_str().unwrap().to_owned();
     node.kubectl(&["create", "--filename", &path("crds")]);
     node.kubectl(&["wait", "--for=condition=Established", "--filename", &path("crds")]);

@@ -251,7 +251,7 @@ impl Subject for Alerts {
     const RECORDED: &'static [&'static str] = &["cronjobs", "jobs", "leases"];
     const COUNTS: [(&'static str, &'static str); 3] =
         [("checked", "states checked"), ("alerting", "had to alert"), ("quiet", "had to be quiet")];
-    const COMMAND: &'static str = "cargo test --release --test simulation alerts:: -- --nocapture";
+    const COMMAND: &'static str = "cargo test --release --test simulation alerts:: -- --ignored --nocapture";
     // Another controller's runs are late or on time only by a clock that both share.
     const LONGEST_CLOCK_STEP_S: u64 = 3;
 
@@ -351,6 +351,7 @@ impl Subject for Alerts {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_alert_is_false_missing_or_surplus() {
     seeds::run_as_wished::<Alerts>();
 }

@@ -91,7 +91,7 @@ impl Subject for Coordinated {
     const RECORDED: &'static [&'static str] = &["cronjobs", "jobs", "leases"];
     const COUNTS: [(&'static str, &'static str); 3] =
         [("started", "runs started"), ("waited", "after a wait"), ("prompt", "without one")];
-    const COMMAND: &'static str = "cargo test --release --test simulation coordination:: -- --nocapture";
+    const COMMAND: &'static str = "cargo test --release --test simulation coordination:: -- --ignored --nocapture";
 
     fn setting(_seed: u64) -> Setting {
         Setting {
@@ -155,11 +155,13 @@ impl Subject for Coordinated {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_pool_exceeds_its_limit_no_run_precedes_its_upstream_and_no_waiter_starves() {
     seeds::run_as_wished::<Coordinated>();
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_oracle_notices_a_controller_that_follows_other_annotations() {
     for (key, value, invariant) in
         [("pool", json!("db=9"), 20), ("after", Value::Null, 21), ("pool", json!("db=1"), 22)]
@@ -182,6 +184,7 @@ fn the_oracle_notices_a_controller_that_follows_other_annotations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn regression_seeds_pass() {
     // A 404 emptied the Job cache of one API, and the other was granted its slots. In 191, two slots end together.
     seeds::check_regressions::<Coordinated>(&[(45, 24), (191, 24)]);

@@ -13,7 +13,7 @@ import { chromium } from "playwright-core";
 
 /** @type {Record<"chromium" | "binary" | "api" | "kubeconfig" | "restricted" | "failures" | "stale", string>} */
 export const setup = JSON.parse(
-  process.env.DASHBOARD_SETUP ?? assert.fail("run: cargo test --test commands dashboard::"),
+  process.env.DASHBOARD_SETUP ?? assert.fail("run: cargo test --test commands chromium:: -- --ignored"),
 );
 
 const browser = await chromium.launch({

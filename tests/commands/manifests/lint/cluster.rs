@@ -5,8 +5,9 @@ use crate::manifests::{CRONJOB, check};
 use crate::support::controlplane::{ControlPlane, Options};
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn a_cluster_is_checked_with_the_users_permissions_and_rejects_what_lint_rejects() {
-    let Some(plane) = ControlPlane::start("lint", Options::default()).await else { return };
+    let plane = ControlPlane::start(Options::default()).await;
     let kubectl = |line: &str| plane.kubectl_ok(&line.split(' ').collect::<Vec<_>>());
     let apply = |manifest: &str| {
         std::fs::write(plane.path("manifest.yaml"), manifest).unwrap();

@@ -112,6 +112,7 @@ fn a_wrong_type_is_an_error_at_every_level() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unrelated_objects_do_not_fill_the_memory() {
     let data: String = (0..100).map(|index| format!("k{index}: v, ")).collect();
     let other = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: a}}, data: {{{data}}}}}\n");

@@ -26,6 +26,7 @@ async fn a_slow_run_is_behind_once_and_is_not_stopped() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn failures_can_be_tolerated_until_the_cronjob_is_behind() {
     for mode in MODES {
         for (kinds, chat, alerts) in [
@@ -75,6 +76,7 @@ async fn suspended_excluded_and_edited_times_are_not_owed() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn a_deadline_that_is_met_costs_no_request() {
     for (mode, api) in every_setting() {
         let mut requests = Vec::new();

@@ -114,6 +114,7 @@ async fn the_annotation_gives_new_jobs_the_policy_and_a_wrong_value_holds_no_run
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn every_run_is_counted_once_across_restarts() {
     for (mode, api) in every_setting() {
         let mut scene =

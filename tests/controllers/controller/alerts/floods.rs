@@ -3,6 +3,7 @@
 use super::*;
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn runs_that_always_overrun_or_are_always_replaced_are_one_problem() {
     for mode in MODES {
         for (policy, duration) in [("Forbid", "140s"), ("Forbid", "70s"), ("Replace", "140s")] {

@@ -52,10 +52,11 @@ fn every_permission_has_its_scenario() {
 }
 
 #[tokio::test]
+#[ignore = "needs a control plane"]
 async fn without_any_one_permission_a_scenario_fails() {
     let lanes = (0..LANES).map(async |lane| {
         let needs: Vec<&Need> = NEEDED_BY.iter().skip(lane).step_by(LANES).collect();
-        let Some(plane) = Plane::start("rbac", FLAGS).await else { return Vec::new() };
+        let plane = Plane::start(FLAGS).await;
         let lane = Lane { plane: Arc::new(plane), roles: Roles::of_the_manifest(), round: 0.into() };
         lane.run(&needs).await
     });

@@ -21,8 +21,9 @@ fn create_behind(plane: &ControlPlane, webhook: &str, object: &Value) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn adopt_and_doctor_name_what_admission_does_to_our_jobs_and_pods() {
-    let Some(plane) = install("adoption and admission").await else { return };
+    let plane = install().await;
     let _leader = plane.start_leader(&mut plane.controller()).await;
     without_webhooks_nothing_is_reported(&plane);
     a_dropped_sidecar_is_named(&plane).await;
@@ -117,8 +118,9 @@ async fn job_controller_choice(plane: &ControlPlane) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn no_job_bypasses_a_serial_webhook_for_half_of_the_namespaces() {
-    let Some(plane) = install("slow webhook").await else { return };
+    let plane = install().await;
     let turn = Arc::new(Mutex::new(()));
     let stamp = move |request: Value| {
         let turn = turn.clone();

@@ -17,17 +17,13 @@ pub(super) const PREFIX: &str = "cronjob-controller.dev/";
 /// The name of the controller's log.
 const LOG: &str = "ours";
 
-/// `None` after `test` has reported that it is skipped.
-pub(super) async fn install(test: &str) -> Option<ControlPlane> {
-    let mut plane = ControlPlane::start(test, Options::without_accounts()).await?;
-    if plane.minor_version() < 32 {
-        crate::support::skip::skip(test, "spec.managedBy needs Kubernetes 1.32");
-        return None;
-    }
-    plane.start_controller_manager(test, "cronjob,job,garbagecollector,ttl-after-finished,namespace", &[])?;
+pub(super) async fn install() -> ControlPlane {
+    let mut plane = ControlPlane::start(Options::without_accounts()).await;
+    assert!(plane.minor_version() >= 32, "spec.managedBy needs Kubernetes 1.32");
+    plane.start_controller_manager("cronjob,job,garbagecollector,ttl-after-finished,namespace", &[]);
     TaskTracker::new().spawn(kubelet::run(plane.client().await));
     plane.ctl("create -f deploy/install-managed.yaml");
-    Some(plane)
+    plane
 }
 
 /// Two minutes ago.

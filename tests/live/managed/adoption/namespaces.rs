@@ -22,8 +22,9 @@ async fn delete(plane: &ControlPlane, namespace: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn no_finalizer_outlives_the_means_to_remove_it() {
-    let Some(plane) = install("namespace deletion").await else { return };
+    let plane = install().await;
     for namespace in ["home", "roles"] {
         plane.ctl(&format!("create namespace {namespace}"));
     }

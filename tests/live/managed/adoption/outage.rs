@@ -79,8 +79,9 @@ async fn dashboard_shows(plane: &ControlPlane, expected: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn outage_spares_jobs() {
-    let Some(plane) = install("outage").await else { return };
+    let plane = install().await;
     drop(plane.start_leader(&mut plane.controller()).await);
     let since = minutes_from_now(-10) + chrono::TimeDelta::seconds(5);
     backdate_lease(&plane, since);
@@ -120,8 +121,9 @@ async fn outage_spares_jobs() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn release_hands_unfinished_jobs_back_without_repeating_a_pod() {
-    let Some(plane) = install("hand back").await else { return };
+    let plane = install().await;
     let leader = plane.start_leader(&mut plane.controller()).await;
     let mut object = adopted(task("run"));
     object["spec"]["concurrencyPolicy"] = "Forbid".into();
@@ -189,8 +191,9 @@ async fn release_hands_unfinished_jobs_back_without_repeating_a_pod() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn a_hand_back_holds_the_lease_and_can_leave_policies_adopted() {
-    let Some(plane) = install("hold the Lease").await else { return };
+    let plane = install().await;
     drop(plane.start_leader(&mut plane.controller()).await);
     backdate_lease(&plane, minutes_from_now(-10));
     let lease = || plane.json(&format!("get -n {NAMESPACE} lease/cronjob-controller"))["spec"].take();

@@ -8,8 +8,9 @@ use crate::support::controlplane::ControlPlane;
 use crate::support::process::text;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn other_owners_are_named_and_get_their_fields_back() {
-    let Some(plane) = install("other owners").await else { return };
+    let plane = install().await;
     plane.ctl("create -f config/crd");
     plane.ctl("wait --for=condition=Established -f config/crd");
     let _leader = plane.start_leader(&mut plane.controller()).await;

@@ -8,8 +8,9 @@ use super::installed::{PREFIX, adopted, install, task};
 use crate::managed::cluster::assert_has;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn status_annotations_ignored() {
-    let Some(plane) = install("status writer").await else { return };
+    let plane = install().await;
     let _leader = plane.start_leader(&mut plane.controller()).await;
     let mut object = adopted(task("complete"));
     object["spec"]["suspend"] = true.into();

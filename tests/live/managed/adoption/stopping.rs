@@ -14,8 +14,9 @@ const GRACE: &str = "example.com/grace";
 const PINNING: &str = "pinning";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a control plane"]
 async fn runs_end_with_their_pods_even_if_patches_of_jobs_are_rejected() {
-    let Some(plane) = install("stopping runs").await else { return };
+    let plane = install().await;
     let _leader = plane.start_leader(&mut plane.controller()).await;
     let pin =
         async |_| Ok(json!([{"op": "add", "path": "/spec/template/spec/nodeSelector", "value": {"pool": "batch"}}]));

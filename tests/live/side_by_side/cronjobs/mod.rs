@@ -17,15 +17,16 @@ use crate::side_by_side::plane::{Compared, Plane};
 use crate::side_by_side::verdict::Verdict;
 use stage::Stage;
 
-const COMPARED: Compared = Compared { test: "side_by_side", theirs: "cronjob-controller", ours: &[] };
+const COMPARED: Compared = Compared { theirs: "cronjob-controller", ours: &[] };
 /// When the script ends, in seconds from the start of its first minute: in the middle of the fifth.
 const END_S: u64 = 275;
 /// The script begins in this part of a minute.
 const BEGIN_S: std::ops::RangeInclusive<u32> = 5..=12;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn differences_to_the_real_controller_are_those_of_the_rules() {
-    let Some([theirs, ours]) = Plane::pair(&COMPARED).await else { return };
+    let [theirs, ours] = Plane::pair(&COMPARED).await;
     let cases = cases::all();
     let clock = Clock::system();
     while !BEGIN_S.contains(&clock.wall().second()) {

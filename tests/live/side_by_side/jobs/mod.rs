@@ -16,14 +16,14 @@ use crate::side_by_side::verdict::Verdict;
 use stage::Stage;
 
 const COMPARED: Compared = Compared {
-    test: "side_by_side of Jobs",
     theirs: "job-controller,ttl-after-finished-controller",
     ours: &["--controllers=kubernetes-job,kubernetes-ttl-after-finished", "--job-controller=all"],
 };
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn differences_to_the_real_controller_are_those_of_the_rules() {
-    let Some([theirs, ours]) = Plane::pair(&COMPARED).await else { return };
+    let [theirs, ours] = Plane::pair(&COMPARED).await;
     let (theirs, ours) = (Stage::begin(theirs), Stage::begin(ours));
     let cases = cases::selected();
     let play = async |stage: &Stage| {
