@@ -34,20 +34,27 @@ struct Checkout<'a, K: Reconciler> {
 
 impl<K: Reconciler> Engine<K> {
     /// Reconciles `key`. The caller must hold the key's guard from the work queue until this ends.
-    pub(super) async fn reconcile_key(&self, key: &SharedKey<K>, permit: Permit) {
+    pub(super) async fn reconcile_key(&self, key: &SharedKey<K>, permit: Permit) -> Outcome {
         let (queue, started) = (self.queue_of(key), self.clock.wall());
         let mut checkout = Checkout { engine: self, queue, key, state: None, started, ended: false };
         let end = AssertUnwindSafe(checkout.reconcile(permit)).catch_unwind().await;
         match end {
-            Ok(Some(next)) => checkout.end(next.outcome.into(), next),
+            Ok(Some(next)) => {
+                checkout.end(next.outcome.into(), next);
+                next.outcome
+            }
             // The actor was removed while its key was queued.
-            Ok(None) => checkout.ended = true,
+            Ok(None) => {
+                checkout.ended = true;
+                Outcome::Gone
+            }
             Err(panic) => {
                 tracing::error!(%key, panic = panic_message(&*panic), "reconcile panicked");
                 if let Some(state) = checkout.state.take() {
                     self.reconciler.discard(*state);
                 }
                 checkout.end(ReconcileResult::panicked, Next::failed(Retry::Backoff, None));
+                Outcome::Failed(Retry::Backoff)
             }
         }
     }

@@ -15,11 +15,14 @@ use tokio_util::task::TaskTracker;
 use super::actors::{Actors, SharedKey};
 use super::metrics::EngineMetrics;
 use super::permits::{Permit, Permits};
-use super::reconciler::{Reconciler, Wake};
+use super::reconciler::{Outcome, Reconciler, Retry, Wake};
 use super::stable_hash;
 use crate::clock::Clock;
 use crate::latest::Latest;
 use crate::workqueue::{self, Class, Guard, Queue, QueueMetrics, RateLimiterConfig};
+
+/// How often a reconcile that conflicts is repeated during a shutdown.
+const RETRIES_AT_SHUTDOWN: usize = 5;
 
 /// How many reconciles may continue in the background after `StepContext::give_way`, over all shards. Each needs about
 /// five kilobytes. Beyond this number, they keep their foreground permits until others have ended.
@@ -100,7 +103,7 @@ pub(super) struct Engine<K: Reconciler> {
     aborted: AtomicUsize,
 }
 
-/// The two stages of a shutdown: no reconcile starts after `stop`, and `abort` drops those that are still running.
+/// The two stages of a shutdown: no key is dequeued after `stop`, and `abort` drops the reconciles that still run.
 #[derive(Clone)]
 struct Shutdown {
     stop: CancellationToken,
@@ -258,7 +261,19 @@ impl<K: Reconciler> Engine<K> {
                 self.aborted.fetch_add(1, Ordering::Relaxed);
                 tracing::warn!(key = %*key, "reconcile cancelled");
             }
-            () = self.reconcile_key(&key, permit) => {}
+            () = self.reconcile_despite_stop(&key, permit, &shutdown.stop) => {}
+        }
+    }
+
+    /// Reconciles `key`. After `stop` the queue retries nothing, so a conflict is retried here: the write may record
+    /// something that only this actor knows, such as why it has deleted a Job.
+    async fn reconcile_despite_stop(&self, key: &SharedKey<K>, mut permit: Permit, stop: &CancellationToken) {
+        for _ in 0..=RETRIES_AT_SHUTDOWN {
+            let outcome = self.reconcile_key(key, permit).await;
+            if outcome != Outcome::Failed(Retry::Conflict) || !stop.is_cancelled() {
+                return;
+            }
+            permit = self.permits[shard_of(&**key, self.permits.len())].acquire(K::tenant(key));
         }
     }
 }

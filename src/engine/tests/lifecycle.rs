@@ -145,6 +145,27 @@ async fn shutdown_lets_running_reconciles_finish_and_starts_no_new_ones() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn shutdown_retries_only_a_conflict_and_at_most_five_times() {
+    for (retry, reconciles) in [(Retry::Conflict, 6), (Retry::Backoff, 1)] {
+        let fixture = Fixture::new();
+        fixture.supervisor.open();
+        let run = fixture.run();
+        let (resume, failed) = (Arc::new(Notify::new()), Next::failed(retry, None));
+        fixture.script([Script::Wait(resume.clone(), failed)]);
+        for _ in 0..10 {
+            fixture.script([Script::Return(failed)]);
+        }
+        fixture.send("a", TestMessage::Generation(1));
+        sleep_ms(10).await;
+        fixture.stop.cancel();
+        sleep_ms(10).await;
+        resume.notify_one();
+        assert_eq!(run.await.unwrap(), 0);
+        assert_eq!(fixture.reconciles().len(), reconciles, "{retry:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn shutdown_aborts_reconciles_that_do_not_finish_within_the_budget() {
     let fixture = Fixture::new();
     fixture.supervisor.open();

@@ -12,6 +12,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
+use crate::controller::apis::APIS;
 use crate::controller::replicas::{Replica, Replicas, leases};
 use crate::controller::world::{at, cronjob, cronjobs, jobs};
 
@@ -69,6 +70,27 @@ async fn a_graceful_shutdown_causes_a_failover_at_once() {
     // What the first one did was said before it gave the Lease away.
     let said = |write: &&crate::controller::replicas::Write| write.path.ends_with("/events") && write.by == "replica-1";
     assert_eq!(replicas.writes().iter().filter(said).count(), 1);
+    replicas.check_writes();
+    second.stop().await;
+}
+
+/// The built-in controller removes the deleted Job from `status.active`, so our status write conflicts.
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_stops_during_a_replace_records_the_replaced_run_despite_a_conflict() {
+    let api = APIS[0];
+    let mut replicas = Replicas::new("2026-03-01T10:00:30Z").await;
+    replicas.world.create(&cronjob("c", "* * * * *", json!({"concurrencyPolicy": "Replace"}))).await;
+    let (first, second) = two(&mut replicas).await;
+    replicas.pass_until("2026-03-01T10:01:59Z").await;
+    let slow = Fault::new(Action::DelayAnswer(Duration::from_millis(500)));
+    replicas.world.sandbox.faults().install(slow.on(Verb::Create).resource("batch", "jobs").times(1));
+    replicas.pass_until("2026-03-01T10:02:00.300Z").await;
+    let (path, patch) = ("/apis/batch/v1/namespaces/default/cronjobs/c/status", json!({"status": {"active": null}}));
+    replicas.world.request(http::Method::PATCH, path, &patch).await.unwrap();
+    first.stop().await;
+    replicas.pass_until("2026-03-01T10:02:30Z").await;
+    assert_eq!(api.outcomes(&replicas.world), ["10:01 replaced"]);
+    assert_eq!(replicas.creations(), ["2026-03-01T10:01:00Z", "2026-03-01T10:02:00Z"].map(|due| job("c", due)));
     replicas.check_writes();
     second.stop().await;
 }
