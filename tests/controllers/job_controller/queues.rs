@@ -98,6 +98,22 @@ async fn the_earliest_deadline_goes_first_and_a_run_that_passes_its_own_in_the_q
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_run_that_replaces_a_job_also_goes_first_with_the_earliest_deadline() {
+    let world = with_both_controllers(World::new()).await;
+    create_cronjobs(&world, 40, json!({"schedule": "2 10 * * *"})).await;
+    create_cronjob(&world, "urgent", json!({"concurrencyPolicy": "Replace", "startingDeadlineSeconds": 10})).await;
+    world.pass(110).await;
+    edit(&world, "urgent", json!({"spec": {"suspend": true}})).await;
+    world.sandbox.faults().install(slow_create("batch", "jobs", 6));
+    world.pass(11).await;
+    edit(&world, "urgent", json!({"spec": {"suspend": false}})).await;
+    world.pass(20).await;
+    assert_eq!([1, 2].map(|minute| has_started(&world, "urgent", minute)), [false, true]);
+    assert!(!has_started(&world, "c39", 2));
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_run_that_is_decided_again_keeps_its_place() {
     let world = with_both_controllers(World::new()).await;
     let names = create_cronjobs(&world, 40, json!({"schedule": "1 10 * * *"})).await;
