@@ -160,12 +160,29 @@ impl Release<'_> {
         // A hand-back that has begun is finished, because a Job may be missing.
         let keeps_policies = self.options.without_policies && !marks.is_being_handed_back;
         if keeps_policies && marks.has_placeholder_deadline() && !marks.policies.is_empty() {
-            let policies = marks.policies.join(", ");
-            self.report
-                .warning(format!("{entry} stays adopted, and runs only with this controller: it has {policies}"));
+            self.report_kept(entry);
             return false;
         }
         true
+    }
+
+    /// Reports a CronJob that `--without-policies` leaves out. That is an error if the user has named it.
+    fn report_kept(&self, entry: &CronJobRecord) {
+        let marks = entry.marks();
+        let state = if marks.adoption() == Adoption::Marked {
+            "stays adopted, and runs only with this controller"
+        } else {
+            "stays half adopted, and no controller runs it"
+        };
+        let policies = marks.policies.join(", ");
+        let message = format!(
+            "{entry} {state}: it has {policies}. To release it and end its policies, leave out --without-policies"
+        );
+        if matches!(self.selection, Selection::Names(_)) {
+            self.report.error(message);
+        } else {
+            self.report.warning(message);
+        }
     }
 
     async fn jobs(&self) -> anyhow::Result<JobsByOwner> {

@@ -80,6 +80,27 @@ async fn lost_policies_are_named_before_the_release_and_only_what_changes_is_lis
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_named_cronjob_that_without_policies_keeps_is_an_error_that_says_what_to_do() {
+    let cluster = busy().await;
+    let output = release(&cluster, &["extract", "--without-policies"]).output().unwrap();
+    let errors = text(&output.stderr);
+    assert_eq!((output.status.code(), adopted(&cluster).len()), (Some(1), 4), "{errors}");
+    assert!(
+        errors.contains("bulk/extract stays adopted") && errors.contains("leave out --without-policies"),
+        "{errors}"
+    );
+
+    let annotations =
+        json!({"cronjob-controller.dev/jitter": "1s", "cronjob-controller.dev/starting-deadline-seconds": "60"});
+    let half = json!({"metadata": {"annotations": annotations}, "spec": {"startingDeadlineSeconds": 0}});
+    cluster.add("bulk", "half", half).await;
+    let output = release(&cluster, &["--all", "--without-policies"]).output().unwrap();
+    let warnings = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(0), "{warnings}");
+    assert!(warnings.contains("bulk/half stays half adopted, and no controller runs it"), "{warnings}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn with_wait_a_pool_or_a_chain_is_released_once_no_run_in_it_waits() {
     let cluster = busy().await;
     let output = release(&cluster, &["--all", "--wait", "1s"]).output().unwrap();
