@@ -1,7 +1,7 @@
 //! The future start times of CronJobs. Whether an active Job will block a run cannot be known, and is not considered.
 
 use super::{AsOf, CronJobSnapshot};
-use crate::model::WallTime;
+use crate::model::{Lapse, WallTime};
 use crate::plan::{self, PendingRuns};
 
 impl CronJobSnapshot {
@@ -15,7 +15,10 @@ impl CronJobSnapshot {
 
     /// Returns `None` if the CronJob starts no runs, for example because it is suspended or invalid.
     fn runs_unless_held(&self, as_of: AsOf) -> Option<PendingRuns> {
-        self.plan(as_of).pending_runs_unless_held().filter(|_| !self.has_zero_deadline())
+        if self.has_zero_deadline() || self.lapse() == Some(Lapse::OnlyObserved) {
+            return None;
+        }
+        self.plan(as_of).pending_runs_unless_held()
     }
 }
 

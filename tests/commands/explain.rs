@@ -1,4 +1,4 @@
-//! What `explain`, `next` and `doctor` read from a cluster about one CronJob.
+//! What `explain`, `next`, `doctor` and other commands read from a cluster about one CronJob.
 
 use chrono::{DurationRound, TimeDelta};
 use cronjob_controller::model::WallTime;
@@ -148,6 +148,33 @@ async fn next_reads_a_cronjob_by_its_name() {
     assert_shows(&output, &["2030-01-01T01:30:00Z", "2030-01-02T01:30:00Z"]);
     assert!(!output.contains("2030-01-03"), "{output}");
     assert_shows(&cluster.run("next tsak", 1).1, &["tsak"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_adopted_cronjob_has_no_next_run_while_the_leader_only_observes() {
+    let cluster = Cluster::start().await;
+    let metadata = json!({"labels": {"cronjob-controller.dev/managed": "true"}});
+    cluster.add("shop", "task", json!({"metadata": metadata, "spec": {"startingDeadlineSeconds": 0}})).await;
+    let since = cluster.due.format("%Y-%m-%dT%H:%M:%S%.6fZ").to_string();
+    for (name, holder, has_next_run) in [("running", "a", true), ("observing", "a_observer", false)] {
+        let spec =
+            json!({"holderIdentity": holder, "acquireTime": since, "renewTime": since, "leaseDurationSeconds": 86400});
+        let lease =
+            json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": name}, "spec": spec});
+        cluster.send(Method::POST, "/apis/coordination.k8s.io/v1/namespaces/shop/leases", lease).await;
+        let output = cluster.run(&format!("list -o json --lease shop/{name}"), 0).0;
+        let listed: Value = serde_json::from_str(&output).unwrap();
+        let task = listed["items"].as_array().unwrap().iter().find(|item| item["name"] == "task").unwrap();
+        assert_eq!(task["nextRun"].is_string(), has_next_run, "{output}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trigger_failed_says_why_it_leaves_out_a_named_cronjob() {
+    let cluster = Cluster::start().await;
+    cluster.add("shop", "task", json!({"status": {"lastSuccessfulTime": cluster.due}})).await;
+    let (output, notes) = cluster.run("trigger --failed task --dry-run", 0);
+    assert_shows(&(output + &notes), &["shop/task is left out: it has no failed or missed run"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

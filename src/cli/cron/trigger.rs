@@ -126,11 +126,14 @@ impl Choice {
         let evidence = Evidence::read_many(&session.client, &snapshots, as_of).await;
         let mut chosen = Vec::new();
         for snapshot in snapshots {
-            let Some(unrepaired) = snapshot.unrepaired(as_of, &evidence) else { continue };
             let since = self.since.map(|since| since.period(as_of.now, session.zone(&snapshot), Direction::Past).0);
-            if Some(unrepaired.at) < since {
+            let unrepaired = snapshot.unrepaired(as_of, &evidence);
+            let Some(unrepaired) = unrepaired.filter(|unrepaired| Some(unrepaired.at) >= since) else {
+                if matches!(self.selection, Selection::Names(_)) {
+                    list(format!("{} is left out: it has no failed or missed run to repeat", snapshot.cronjob));
+                }
                 continue;
-            }
+            };
             let (cronjob, ago) = (&snapshot.cronjob, text::relative(unrepaired.at, as_of.now));
             if let Some(hindrance) = unrepaired.hindrance {
                 list(format!("{cronjob} is left out: {hindrance}"));
