@@ -49,7 +49,8 @@ pub(super) enum MigrationCommand {
         #[arg(long, conflicts_with = "wait")]
         hand_back_jobs: bool,
         /// Release only the CronJobs that have no policy annotation. The others stay adopted, so that the built-in
-        /// controller starts no run that a freeze, a pause, a pool or an upstream holds.
+        /// controller starts no run that a freeze, a pause, a pool or an upstream holds. Naming one of them is an
+        /// error.
         #[arg(long)]
         without_policies: bool,
         #[command(flatten)]

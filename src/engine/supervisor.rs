@@ -182,9 +182,9 @@ impl<K: Reconciler> Supervisor<K> {
         Counts { cells: self.engine.actors.len(), queues }
     }
 
-    /// Runs the actors until `stop` is cancelled. Running reconciles then have `budget` to finish, and no new one
-    /// starts. Returns the number of reconciles that had to be aborted. Dropping this future aborts them all at once.
-    /// Call it only once.
+    /// Runs the actors until `stop` is cancelled. Running reconciles then have `budget` to finish. One that ends with
+    /// [`Retry::Conflict`] is repeated up to five times, and no other starts. Returns the number of reconciles that had
+    /// to be aborted. Dropping this future aborts them all at once. Call it only once.
     pub async fn run(&self, stop: CancellationToken, budget: Duration) -> usize {
         self.run_until_cut(stop, budget, CancellationToken::new()).await
     }

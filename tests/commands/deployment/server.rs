@@ -19,10 +19,6 @@ use crate::support::controlplane::{ControlPlane, Options};
 /// Schemas of the kinds of monitoring.coreos.com, as narrow as what we use of them: a field that they lack is a field too many.
 const MONITORING: &str = "tests/commands/deployment/monitoring-crds.yaml";
 
-async fn plane() -> ControlPlane {
-    ControlPlane::start(Options::default()).await
-}
-
 /// What kubectl says about each object; a warning, in whatever words, is a failure.
 fn quiet(plane: &ControlPlane, arguments: &[&str]) -> Vec<String> {
     let output = plane.kubectl(arguments);
@@ -69,7 +65,7 @@ fn all_end_with(lines: &[String], count: usize, end: &str) {
 #[tokio::test]
 #[ignore = "needs a control plane"]
 async fn a_real_server_accepts_install_yaml() {
-    let plane = plane().await;
+    let plane = ControlPlane::start(Options::default()).await;
     is_created_without_a_warning_and_twice_is_once(&plane);
     the_pod_is_admitted_under_the_restricted_profile(&plane);
     the_service_account_may_do_what_its_roles_say_and_no_more(&plane);
@@ -80,7 +76,7 @@ async fn a_real_server_accepts_install_yaml() {
 #[tokio::test]
 #[ignore = "needs a control plane"]
 async fn a_real_server_accepts_the_other_manifests() {
-    let plane = plane().await;
+    let plane = ControlPlane::start(Options::default()).await;
     is_applied_by_the_server_and_twice_is_once(&plane);
     chart_overlays_and_components_are_accepted(&plane);
     helm_installs_upgrades_rolls_back_and_removes(&plane);
