@@ -225,3 +225,16 @@ fn a_manual_run_is_new_until_its_own_entry_is_dropped() {
     history.trim(0);
     assert!(!history.was_never_trimmed(&manual));
 }
+
+#[test]
+fn the_cronjobs_that_0_6_has_written_are_read_and_written_without_loss() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/histories/0.6.0-cronjobs.jsonl");
+    let objects = std::fs::read_to_string(path).unwrap();
+    assert_eq!(objects.lines().count(), 46);
+    for text in objects.lines() {
+        let cronjob = crate::api::decode_cronjob_object(text).unwrap();
+        let object: serde_json::Value = text.parse().unwrap();
+        let stored = &object["metadata"]["annotations"][crate::model::HISTORY_ANNOTATION];
+        assert_eq!(encode_history(cronjob.history.get(), &cronjob.uid), *stored);
+    }
+}
