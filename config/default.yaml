@@ -52,6 +52,8 @@ featureGates: {}
 health:
   # Address for /healthz, /livez and /readyz (plain HTTP); 0 disables it
   bindAddress: ":8081"
+  # The watchdog's Deployment, in the controller's namespace. The leader tells the default receivers if it has no ready Pod for ten minutes. Default: none
+  # watchdog:
 leaderElection:
   # Run the controllers only while holding the leader Lease. Disable this only with a single replica
   leaderElect: true

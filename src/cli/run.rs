@@ -23,11 +23,13 @@ use super::shadow::{self, Destination, ShadowArgs};
 use super::values::Contradiction;
 use crate::client::OBSERVER_SUFFIX;
 use crate::clock::Clock;
-use crate::cluster::{self, ApiClientOptions, ConfigSource, RateLimit, Reviews, StackError};
+use crate::cluster::{self, ApiClientOptions, ConfigSource, Leadership, RateLimit, Reviews, StackError};
 use crate::controllers::{Manager, Registration, Setup};
+use crate::model::ObjectKey;
 use crate::notify::{NotificationConfig, Notifier};
 use crate::schedule::TZDB_VERSION;
 use crate::telemetry::{Flag, Health, Registry, Status};
+use crate::watchdog::watch_deployment;
 
 /// Arguments of `run`.
 #[derive(Debug, Args)]
@@ -151,6 +153,7 @@ pub(super) async fn execute(
     }
     // The kubelet sets this variable in every container.
     let own_namespace = std::env::var_os("KUBERNETES_SERVICE_HOST").map(|_| config.default_namespace.clone());
+    let watchdog = run_flags.watchdog.as_deref().map(|name| ObjectKey::new(config.default_namespace.as_str(), name));
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();
     let watch_protocol = run_flags.namespaces.as_ref().map(Namespaces::watch_protocol).unwrap_or_default();
     let connecting = cluster::connect(config, watch_protocol, timing);
@@ -185,10 +188,17 @@ pub(super) async fn execute(
         for error in notifications.check_files() {
             tracing::warn!(%error, "a receiver's file cannot be used; it is read again for each message");
         }
-        let run_options =
-            run_flags.options(own_namespace.as_deref(), Notifier::new(&notifications, clock.clone(), setup.seed));
+        let (notifier, client) =
+            (Notifier::new(&notifications, clock.clone(), setup.seed), setup.clients.requests.clone());
+        let run_options = run_flags.options(own_namespace.as_deref(), notifier.clone());
         let manager = Manager::with_run_options(setup, options, run_options, &selected);
         add_status_lines(&status, &manager, &selected);
+        if let Some(key) = watchdog {
+            let leadership = manager.leadership();
+            let is_leader = move || leadership.as_ref().is_none_or(Leadership::is_ours);
+            let watching = watch_deployment(clock.clone(), client, key, notifier, is_leader);
+            TaskTracker::new().spawn(stop.clone().run_until_cancelled_owned(watching));
+        }
         Box::pin(manager.run(stop).map(Ok))
     };
     let (ports, closing) = (TaskTracker::new(), CancellationToken::new());

@@ -8,6 +8,7 @@ mod namespaces;
 
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, ArgAction, Args, Command, ValueEnum};
 
 pub(super) use self::namespaces::Namespaces;
@@ -74,6 +75,11 @@ pub(crate) struct RunFlags {
     /// Maximum number of CronJobs with metrics of their own. Unhealthy ones are exported first.
     #[arg(long, value_name = "N", default_value = "1000", help_heading = "Runs")]
     per_cronjob_metrics_limit: usize,
+
+    /// The watchdog's Deployment, in the controller's namespace. The leader tells the default receivers if it has no
+    /// ready Pod for ten minutes. Default: none.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new(), help_heading = "Operation")]
+    pub(super) watchdog: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -14,7 +14,7 @@ use super::namespaces::{instances, warn_of_missing};
 use super::readiness::Readiness;
 use super::scheduler_queue::SchedulerQueue;
 use super::{
-    Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by, rejections,
+    Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by, receiver_faults,
 };
 use crate::cache::{CacheSource, Caches, Needs};
 use crate::clock::Clock;
@@ -237,7 +237,7 @@ impl Manager {
             let probing = heartbeat::run(notifier.clone(), controllers.clone(), readiness.clone());
             background.spawn(watching.clone().run_until_cancelled_owned(probing));
         }
-        background.spawn(watching.clone().run_until_cancelled_owned(rejections::run(notifier.clone(), recorder)));
+        background.spawn(watching.clone().run_until_cancelled_owned(receiver_faults::run(notifier.clone(), recorder)));
         background.spawn(async move { notifier.run(until).await });
         if needs_managed_by {
             background.spawn(watching.clone().run_until_cancelled_owned(managed_by::check(watches.clone())));

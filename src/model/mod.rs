@@ -62,8 +62,8 @@ pub use job_policy::{ExitCodeOperator, ExitCodes, PodConditionPattern, PodFailur
 pub use key::{Flavor, ObjectKey, Uid, compare_versions, is_newer_than_cached, job_name, unix_minutes};
 pub use labels::{LabelOperator, LabelRequirement, LabelSelector, Labels};
 pub(crate) use notification::{
-    AlertLabels, Announcement, JobSpan, Kinds, Notification, NotificationKind, NotificationRoute, REJECTED_REASON,
-    Recipient, Subscription,
+    AlertLabels, Announcement, FAILING_REASON, JobSpan, Kinds, Notification, NotificationKind, NotificationRoute,
+    REJECTED_REASON, Recipient, Subscription,
 };
 pub(crate) use object::{
     CronJobGauges, Deletion, Environment, HISTORY_ANNOTATION, JobController, JobObject, JobProgress, JobState,

@@ -10,6 +10,8 @@ use super::{Flavor, JobResult, ObjectKey, RunKey, RunRecord, Uid, WallTime};
 
 /// The reason of the Warning event about a receiver that has rejected a notification.
 pub(crate) const REJECTED_REASON: &str = "NotificationRejected";
+/// The reason of the Warning event about a receiver whose requests keep failing.
+pub(crate) const FAILING_REASON: &str = "ReceiverFailing";
 
 named! {
     NotificationKind {

@@ -43,13 +43,14 @@ impl Protocol for Alertmanager {
 
     fn notice_request(&self, notice: &Notice, context: MessageContext) -> Option<Request> {
         let Notice { topic, description, .. } = notice;
-        let labels = match topic {
-            Topic::ControllerDown => json!({"alertname": topic.alert_name(), "severity": "critical"}),
-            Topic::Rejection(name) => json!({"alertname": topic.alert_name(), "severity": "warning", "receiver": name}),
-        };
+        let severity = if *topic == Topic::ControllerDown { "critical" } else { "warning" };
+        let mut labels = json!({"alertname": topic.alert_name(), "severity": severity});
+        if let Some(name) = topic.receiver() {
+            labels["receiver"] = name.into();
+        }
         let annotations =
-            json!({"summary": topic.summary(), "description": description, "runbook_url": topic.runbook()});
-        let ends = time_after(context.now, NOTICE_LIFETIME);
+            json!({"summary": notice.summary(), "description": description, "runbook_url": topic.runbook()});
+        let ends = if notice.is_all_clear { notice.time } else { time_after(context.now, NOTICE_LIFETIME) };
         Some(request(json!([alert(labels, annotations, notice.time, ends, context)]), context))
     }
 

@@ -33,11 +33,18 @@ impl Protocol for CloudEvents {
     }
 
     fn notice_request(&self, notice: &Notice, context: MessageContext) -> Option<Request> {
-        let (kind, receiver) = match &notice.topic {
-            Topic::ControllerDown => ("controller.down", None),
-            Topic::Rejection(name) => ("receiver.rejected", Some(name)),
+        let kind = match (&notice.topic, notice.is_all_clear) {
+            (Topic::ControllerDown, false) => "controller.down",
+            (Topic::ControllerDown, true) => "controller.up",
+            (Topic::ControllerUnchecked, false) => "controller.unchecked",
+            (Topic::ControllerUnchecked, true) => "controller.checked",
+            (Topic::WatchdogDown, false) => "watchdog.down",
+            (Topic::WatchdogDown, true) => "watchdog.up",
+            (Topic::Rejection(_), _) => "receiver.rejected",
+            (Topic::ReceiverFailing(_), _) => "receiver.failing",
         };
-        let subject = receiver.map_or("cronjob-controller", String::as_str);
+        let receiver = notice.topic.receiver();
+        let subject = receiver.unwrap_or("cronjob-controller");
         let event = json!({
             "id": format!("{kind}/{subject}/{}", timestamp(notice.time)),
             "source": "/cronjob-controller",
@@ -46,7 +53,7 @@ impl Protocol for CloudEvents {
             "time": timestamp(notice.time),
         });
         let data = json!({"message": notice.description, "receiver": receiver, "runbook": notice.topic.runbook()});
-        (!notice.is_repetition).then(|| request(event, data, context))
+        Some(request(event, data, context))
     }
 
     fn supports_all_outcomes(&self) -> bool {

@@ -4,7 +4,7 @@
 //! a worker (`worker.rs`) that sends from it through a [`Transport`]. Whatever depends on the type of a receiver is
 //! behind the `Protocol` trait in `protocol.rs`. [`NotificationConfig`] is the section of the configuration file.
 //!
-//! `notice.rs` sends the messages about the installation itself, such as those of `rejections.rs`.
+//! `notice.rs` sends the messages about the installation itself, such as those of `faults.rs` and `alarm.rs`.
 //!
 //! A notification is *settled* once each of its receivers has accepted it, or it was dropped for that receiver.
 //!
@@ -15,12 +15,14 @@
 //! - Queues exist only in memory. The caller stores a notification until it is settled, and submits it again after a
 //!   failover.
 
+mod alarm;
 mod alertmanager;
 mod alerts;
 mod client;
 mod cloudevents;
 mod config;
 mod directory;
+mod faults;
 mod files;
 mod healthchecks;
 mod limits;
@@ -29,7 +31,6 @@ mod notice;
 mod notifier;
 mod protocol;
 mod queue;
-mod rejections;
 mod sample;
 mod slack;
 mod state;
@@ -39,6 +40,7 @@ mod text;
 mod transport;
 mod worker;
 
+pub(crate) use alarm::Alarm;
 pub(crate) use alerts::Alert;
 pub use config::{ConfigError, ConfigProblem, HeartbeatConfig, NotificationConfig, ReceiverConfig, ReceiverType};
 pub(crate) use directory::Directory;

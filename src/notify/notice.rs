@@ -1,6 +1,7 @@
 //! Notices: messages about the installation itself, and not about one CronJob. They go to the default receivers.
 //!
-//! A notice is not queued. Its sender waits for a few attempts, and learns which receivers have accepted it.
+//! A notice is not queued. Its sender waits for a few attempts, and learns which receivers have accepted it. A
+//! problem that needs reminders and an all-clear is an [`Alarm`](super::Alarm).
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::model::WallTime;
 const RUNBOOKS: &str = "https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md";
 /// The pauses between the attempts to send a notice to one receiver.
 const RETRY_AFTER: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(4), Duration::from_secs(8)];
-/// How long the alert of a notice fires. The watchdog repeats its alert well within this time.
+/// How long the alert of a notice fires. An alarm repeats its alert well within this time.
 pub(super) const NOTICE_LIFETIME: TimeDelta = TimeDelta::minutes(15);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,15 +26,20 @@ pub(crate) struct Notice {
     /// Whole sentences, without any text that a tenant controls.
     pub(crate) description: String,
     pub(crate) time: WallTime,
-    /// Whether only the receivers that keep a state get it, because the others have had the same notice recently.
-    pub(crate) is_repetition: bool,
+    /// Whether it reports that the problem is over.
+    pub(crate) is_all_clear: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Topic {
     ControllerDown,
+    /// The watchdog cannot read the Lease.
+    ControllerUnchecked,
+    WatchdogDown,
     /// The receiver of this name rejects notifications.
     Rejection(String),
+    /// All requests to the receiver of this name fail, and are retried.
+    ReceiverFailing(String),
 }
 
 /// The result of sending a notice to one receiver.
@@ -44,11 +50,27 @@ pub(crate) struct NoticeDelivery {
     pub(crate) error: Option<String>,
 }
 
-impl Topic {
+impl Notice {
     pub(super) fn summary(&self) -> String {
+        match (&self.topic, self.is_all_clear) {
+            (Topic::ControllerDown, false) => "cronjob-controller is down".to_owned(),
+            (Topic::ControllerDown, true) => "cronjob-controller is up again".to_owned(),
+            (Topic::ControllerUnchecked, false) => "The watchdog cannot check cronjob-controller".to_owned(),
+            (Topic::ControllerUnchecked, true) => "The watchdog can check cronjob-controller again".to_owned(),
+            (Topic::WatchdogDown, false) => "The watchdog of cronjob-controller is down".to_owned(),
+            (Topic::WatchdogDown, true) => "The watchdog of cronjob-controller is up again".to_owned(),
+            (Topic::Rejection(receiver), _) => format!("The receiver {receiver} rejects notifications"),
+            (Topic::ReceiverFailing(receiver), _) => format!("Notifications do not reach the receiver {receiver}"),
+        }
+    }
+}
+
+impl Topic {
+    /// The receiver that it is about.
+    pub(super) fn receiver(&self) -> Option<&str> {
         match self {
-            Self::ControllerDown => "cronjob-controller is down".to_owned(),
-            Self::Rejection(receiver) => format!("The receiver {receiver} rejects notifications"),
+            Self::Rejection(name) | Self::ReceiverFailing(name) => Some(name),
+            Self::ControllerDown | Self::ControllerUnchecked | Self::WatchdogDown => None,
         }
     }
 
@@ -56,7 +78,10 @@ impl Topic {
     pub(super) fn alert_name(&self) -> &'static str {
         match self {
             Self::ControllerDown => "CronJobControllerDown",
+            Self::ControllerUnchecked => "CronJobControllerUnchecked",
+            Self::WatchdogDown => "CronJobWatchdogDown",
             Self::Rejection(_) => "CronJobNotificationsDropped",
+            Self::ReceiverFailing(_) => "CronJobNotificationsFailing",
         }
     }
 
@@ -70,16 +95,23 @@ impl Notifier {
     pub(crate) async fn send_notice(&self, notice: &Notice) -> Vec<NoticeDelivery> {
         let Some(shared) = self.shared() else { return Vec::new() };
         let mut deliveries = Vec::new();
-        for (index, receiver) in shared.config.receivers.iter().enumerate() {
-            let is_its_topic = matches!(&notice.topic, Topic::Rejection(name) if *name == receiver.name);
-            if receiver.default
-                && !is_its_topic
-                && let Some(request) = receiver.kind.protocol().notice_request(notice, shared.message_context(index))
-            {
+        for index in 0..shared.config.receivers.len() {
+            if let Some(request) = shared.notice_request(index, notice) {
                 deliveries.push(deliver(shared, index, request));
             }
         }
         join_all(deliveries).await
+    }
+}
+
+impl Shared {
+    /// The request for the receiver at `index`, if that gets the notice.
+    pub(super) fn notice_request(&self, index: usize, notice: &Notice) -> Option<Request> {
+        let receiver = &self.config.receivers[index];
+        if !receiver.default || notice.topic.receiver() == Some(&receiver.name) {
+            return None;
+        }
+        receiver.kind.protocol().notice_request(notice, self.message_context(index))
     }
 }
 

@@ -49,8 +49,8 @@ pub(super) struct Shared {
     pub(super) metrics: NotifierMetrics,
     /// Signals the heartbeat loop that a ping is due.
     pub(super) heartbeat: Notify,
-    /// Signals that a receiver has rejected a notification.
-    pub(super) has_rejection: Notify,
+    /// Signals that a request to a receiver has failed.
+    pub(super) has_fault: Notify,
     links: Links,
     transport: Arc<dyn Transport>,
     workers: Vec<Worker>,
@@ -101,14 +101,14 @@ impl Notifier {
         let (outboxes, workers) = receivers.unzip();
         let state = Mutex::new(State::new(outboxes, clock.clone()));
         let (heartbeat, (links, _)) = (Notify::new(), Links::new(&config.links, config.cluster_name.as_deref()));
-        let has_rejection = Notify::new();
+        let has_fault = Notify::new();
         let shared = Shared {
             config: config.clone(),
             clock,
             seed,
             metrics,
             heartbeat,
-            has_rejection,
+            has_fault,
             links,
             transport,
             workers,

@@ -13,11 +13,11 @@ use tokio::time::Instant;
 
 use super::ReceiverConfig;
 use super::alerts::{Alert, AlertSet};
+use super::faults::Faults;
 use super::limits::{PingLimit, RecentSkips};
 use super::metrics::ReceiverMetrics;
 use super::protocol::{Batch, Protocol};
 use super::queue::{CAPACITY, Queue};
-use super::rejections::Rejections;
 use super::slack::Outbreaks;
 use crate::clock::Clock;
 use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Recipient};
@@ -62,7 +62,7 @@ pub(super) struct Outbox {
     expire_at: Instant,
     /// The keys that `withdraw` has removed from the queue, until `State::next` releases them.
     withdrawn: Vec<Arc<str>>,
-    rejections: Rejections,
+    faults: Faults,
     pub(super) queue: Queue,
     pub(super) skips: RecentSkips,
     pub(super) outbreaks: Outbreaks,
@@ -80,7 +80,7 @@ impl Outbox {
             drop_logs: Bucket::new(clock, 20, Duration::from_secs(10)),
             expire_at: clock.mono(),
             withdrawn: Vec::new(),
-            rejections: Rejections::default(),
+            faults: Faults::default(),
             queue: Queue::default(),
             skips: RecentSkips::new(CAPACITY),
             outbreaks: Outbreaks::default(),
@@ -274,8 +274,8 @@ impl State {
         self.outboxes.iter_mut().for_each(|outbox| outbox.alerts.forget(key));
     }
 
-    pub(super) fn rejections(&mut self, index: usize) -> &mut Rejections {
-        &mut self.outboxes[index].rejections
+    pub(super) fn faults(&mut self, index: usize) -> &mut Faults {
+        &mut self.outboxes[index].faults
     }
 
     pub(super) fn end_term(&mut self) {
@@ -287,7 +287,7 @@ impl State {
             outbox.skips = RecentSkips::new(CAPACITY);
             outbox.outbreaks = Outbreaks::default();
             outbox.alerts = AlertSet::default();
-            outbox.rejections = Rejections::default();
+            outbox.faults = Faults::default();
             outbox.update_depth();
         }
     }

@@ -12,12 +12,12 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use super::faults::Faults;
 use super::metrics::ReceiverMetrics;
 use super::notifier::Shared;
 use super::protocol::{Batch, Protocol};
 use super::queue::FIRST_BACKOFF;
-use super::rejections::Rejection;
-use super::state::{DeliveryOutcome, DropReason, State};
+use super::state::{DeliveryOutcome, DropReason};
 use super::text::PLAIN;
 use super::{DeliveryError, HEARTBEAT, Request, Response};
 use crate::util::bucket::Bucket;
@@ -101,25 +101,33 @@ impl Worker {
         shared.update(|state| {
             if state.term == term {
                 state.on_outcome(self.index, &batch, outcome);
-                self.track_rejections(shared, state, &batch, outcome);
+                track_faults(shared, state.faults(self.index), &batch, &result, outcome);
             }
         });
         outcome
     }
+}
 
-    fn track_rejections(&self, shared: &Shared, state: &mut State, batch: &Batch, outcome: DeliveryOutcome) {
-        match (outcome, batch.first()) {
-            (DeliveryOutcome::Sent, _) => state.rejections(self.index).on_accepted(),
-            (DeliveryOutcome::Dropped(DropReason::Rejected(status)), Some(notification)) => {
-                let receiver = shared.config.receivers[self.index].name.clone();
-                let rejection =
-                    Rejection { receiver, status, time: shared.clock.wall(), notification: notification.clone() };
-                state.rejections(self.index).on_rejected(rejection, shared.clock.mono());
-                shared.has_rejection.notify_one();
-            }
-            _ => {}
+fn track_faults(
+    shared: &Shared,
+    faults: &mut Faults,
+    batch: &Batch,
+    result: &Result<Response, DeliveryError>,
+    outcome: DeliveryOutcome,
+) {
+    let Some(error) = error_text(result) else { return faults.on_accepted() };
+    let Some(notification) = batch.first() else { return };
+    match outcome {
+        DeliveryOutcome::Retry(_) if matches!(result, Ok(Response { status: 429, .. })) => faults.on_rate_limited(),
+        DeliveryOutcome::Retry(after) => {
+            faults.on_failed(&error, after.unwrap_or_default(), notification, &shared.clock)
         }
+        DeliveryOutcome::Dropped(DropReason::Rejected(status)) => {
+            faults.on_rejected(status, notification, shared.clock.wall());
+        }
+        DeliveryOutcome::Sent | DeliveryOutcome::Dropped(_) => {}
     }
+    shared.has_fault.notify_one();
 }
 
 pub(super) fn classify(result: &Result<Response, DeliveryError>, protocol: &dyn Protocol) -> DeliveryOutcome {

@@ -199,7 +199,11 @@ const MODULES: &[Module] = &[
         ],
         forbidden_crates: &["axum", "clap"],
     },
-    Module { name: "watchdog", may_use: &["model", "clock", "client", "notify"], forbidden_crates: &["axum", "clap"] },
+    Module {
+        name: "watchdog",
+        may_use: &["model", "util", "clock", "cluster", "client", "notify"],
+        forbidden_crates: &["axum", "clap"],
+    },
     Module {
         name: "cli",
         may_use: &[

@@ -381,7 +381,7 @@ mod tests {
             [
                 "4 metrics.bindAdress: unknown field; the fields here are bindAddress, perCronJob, perCronJobLimit, secure, tlsCertFile, tlsPrivateKeyFile",
                 "5 metrics.secure: expected true or false, found a string",
-                "6 health: expected the fields bindAddress, found a number",
+                "6 health: expected the fields bindAddress, watchdog, found a number",
                 "8 logging.level: expected a string, found a number",
                 "10 controllers.enabled: expected a list of strings, found a string",
                 "12 featureGates: A: expected true or false, found a number",

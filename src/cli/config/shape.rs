@@ -108,6 +108,8 @@ struct Controllers {
 struct Health {
     #[schemars(extend("x-flag" = "health-probe-bind-address"))]
     bind_address: Option<String>,
+    #[schemars(extend("x-flag" = "watchdog"))]
+    watchdog: Option<String>,
 }
 
 #[derive(JsonSchema)]

@@ -68,9 +68,10 @@ impl Protocol for Slack {
     }
 
     fn notice_request(&self, notice: &Notice, context: MessageContext) -> Option<Request> {
-        let Notice { topic, description, .. } = notice;
-        let text = format!("*{}*\n{description}\n<{}|runbook>", topic.summary(), topic.runbook());
-        (!notice.is_repetition).then(|| request(&text, context))
+        // The description may quote an error of a server. Its backticks enclose our commands.
+        let description = escape_links(&escape::line(&text::truncate(&notice.description, MAX_DETAIL_BYTES)));
+        let text = format!("*{}*\n{description}\n<{}|runbook>", notice.summary(), notice.topic.runbook());
+        Some(request(&text, context))
     }
 
     /// Slack is notified of problems and recoveries only when the incident changes, not for each run.
@@ -225,7 +226,12 @@ fn code_span(text: &str, max_bytes: usize) -> String {
     format!("`{}`", text::truncate(&escape_markup(&escape::line(&text::truncate(text, max_bytes))), max_bytes))
 }
 
-/// Slack reads `<…>` as a mention or a link, and has no escape for the backtick that would end a code span.
+/// Slack has no escape for the backtick that would end a code span.
 fn escape_markup(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('`', "'")
+    escape_links(text).replace('`', "'")
+}
+
+/// Slack reads `<…>` as a mention or a link.
+fn escape_links(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }

@@ -107,6 +107,7 @@ fn every_flag_can_be_set_in_the_file_and_by_its_variable() {
         ("controllers: {observe: all}", "observe", "all"),
         ("controllers: {diagnose: false}", "diagnose", "false"),
         ("controllers: {waitForScheduler: false}", "wait-for-scheduler", "false"),
+        ("health: {watchdog: guard}", "watchdog", "guard"),
         ("controllers: {readLogs: true}", "read-logs", "true"),
         ("controllers: {storeTerminationMessages: true}", "store-termination-messages", "true"),
         ("controllers: {holdJobsBelowTtl: 5m}", "hold-jobs-below-ttl", "5m"),

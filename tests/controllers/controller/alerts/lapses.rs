@@ -7,7 +7,7 @@ use crate::setup::default_setup;
 
 const LABEL: &str = "cronjob-controller.dev/managed";
 
-fn adopted(mut cronjob: Value) -> Value {
+pub(super) fn adopted(mut cronjob: Value) -> Value {
     cronjob["metadata"]["labels"] = json!({LABEL: "true"});
     cronjob["spec"]["startingDeadlineSeconds"] = 0.into();
     cronjob
@@ -15,7 +15,7 @@ fn adopted(mut cronjob: Value) -> Value {
 
 impl Scene {
     /// The managed preset, which observes no CronJob without a label.
-    async fn managed(api: Api, cronjob: Value) -> Self {
+    pub(super) async fn managed(api: Api, cronjob: Value) -> Self {
         let mut scene = Self::idle(Mode::Adopted, api, cronjob).await;
         scene.world.run_options.scope = CronJobScope::Marked;
         scene.world.run_jobs_with_pods();
@@ -23,7 +23,7 @@ impl Scene {
         scene
     }
 
-    async fn switch_to(&mut self, time: &str, scope: CronJobScope) {
+    pub(super) async fn switch_to(&mut self, time: &str, scope: CronJobScope) {
         self.until(time).await;
         self.world.run_options.scope = scope;
         self.restart(config(&TYPES)).await;
@@ -34,7 +34,7 @@ impl Scene {
         self.api.patch(&self.world, json!({"metadata": {"labels": {LABEL: value}}})).await;
     }
 
-    fn assert_told(&self, text: &str) {
+    pub(super) fn assert_told(&self, text: &str) {
         let chat = json!(self.bodies("slack")).to_string();
         assert!(chat.contains(text), "{chat}");
     }

@@ -239,13 +239,14 @@ impl Scene {
         texts.flat_map(|text| Vec::from_iter(text.lines().filter_map(predicate))).collect()
     }
 
-    /// Like `08:00 failed`.
+    /// Like `08:00 failed`, for each event about a run.
     fn events(&self) -> Vec<String> {
         let line = |event: &Value| {
             let [time, kind] = ["scheduledTime", "kind"].map(|field| event["data"][field].as_str().unwrap());
             format!("{} {kind}", &time[11..16])
         };
-        self.bodies("cloudevents").iter().map(line).collect()
+        let is_about_run = |event: &&Value| event["type"].as_str().unwrap().contains(".run.");
+        self.bodies("cloudevents").iter().filter(is_about_run).map(line).collect()
     }
 
     fn pings(&self) -> Vec<&'static str> {
