@@ -38,6 +38,7 @@ pub(crate) fn decode_whole_job(text: &str) -> Result<(JobObject, BatchJob), Deco
     if let Some(progress) = &mut object.progress {
         progress.rules = job.spec.pod_failure_policy.as_deref().unwrap_or_default().into();
     }
+    super::job::set_managed_by(&mut object, job.spec.managed_by.as_deref(), job.spec.suspend);
     Ok((object, job))
 }
 

@@ -15,8 +15,8 @@ use super::meta::Meta;
 use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
-    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, Job, JobObject, JobProgress, JobState, POOL_LABEL,
-    REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
+    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, JOB_CONTROLLER_NAME, Job, JobObject, JobProgress, JobState,
+    POOL_LABEL, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
 };
 
 const MAX_REASON_BYTES: usize = 64;
@@ -35,13 +35,39 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
     Ok(match flavor {
         Flavor::Kubernetes => {
             let job = decode::<WireJob<&RawValue, BatchStatus<'_>>>("Job", text)?;
-            job.to_job_object(job.spec)
+            let mut object = job.to_job_object(job.spec);
+            if let Some(spec) = job.spec.filter(|spec| object.finish.is_none() && spec.get().contains("managedBy")) {
+                let spec: Management = serde_json::from_str(spec.get()).unwrap_or_default();
+                set_managed_by(&mut object, spec.managed_by.as_deref(), spec.suspend == Some(true));
+            }
+            object
         }
         Flavor::Volcano => {
             let WireJob::<&RawValue, _> { metadata, status, spec } = decode("Job", text)?;
             job_object(flavor, &metadata, spec, StatusSummary::from_phase(status))
         }
     })
+}
+
+/// The fields of a Job's spec that say which controller runs it, and whether it should now.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Management {
+    managed_by: Option<String>,
+    suspend: Option<bool>,
+}
+
+/// Sets [`JobProgress::managed_by`]. Our Job controller can have any name in a Job that we have created.
+pub(super) fn set_managed_by(object: &mut JobObject, name: Option<&str>, is_suspended: bool) {
+    if is_suspended || object.finish.is_some() {
+        return;
+    }
+    let (Some(progress), Some(name)) = (&mut object.progress, name) else { return };
+    if name == JOB_CONTROLLER_NAME {
+        progress.managed_by = Some(Cow::Borrowed(JOB_CONTROLLER_NAME));
+    } else if object.is_ours && !name.starts_with("kubernetes.io/") {
+        progress.managed_by = Some(name.to_owned().into());
+    }
 }
 
 /// Any level of a Job's spec on the way to its containers: the spec itself, a Volcano task, a Pod template or a Pod
@@ -244,6 +270,7 @@ impl StatusSummary {
                 .into(),
             containers: Box::default(),
             rules: Box::default(),
+            managed_by: None,
         };
         Self {
             progress: (first.and_then(outcome) != Some(Finish::Complete)).then(progress),
@@ -282,6 +309,7 @@ impl StatusSummary {
             completed: Box::default(),
             containers: Box::default(),
             rules: Box::default(),
+            managed_by: None,
         };
         Self {
             progress: (finish != Some(Finish::Complete)).then(progress),

@@ -48,7 +48,7 @@ impl Meta {
     }
 
     /// The position of the finalizer `name` in `metadata.finalizers`.
-    pub(super) fn finalizer_index(&self, name: &str) -> Option<u32> {
+    pub(crate) fn finalizer_index(&self, name: &str) -> Option<u32> {
         self.finalizers.as_array()?.iter().position(|finalizer| finalizer == name)?.try_into().ok()
     }
 

@@ -21,8 +21,8 @@ pub(crate) enum CachedPod {
     },
     /// Replaces the full form once the Job has finished and its status has counted the Pod.
     Counted(Box<CountedPod>),
-    /// The form used when the Job controller is disabled. A Pod that has succeeded is not stored: there are several for
-    /// each CronJob, and they explain no failure.
+    /// The form used when the Job controller is disabled. A Pod that has succeeded is stored only until it is counted:
+    /// there are several for each CronJob, and they explain no failure.
     PodAttempt(Arc<PodAttempt>),
 }
 
@@ -53,8 +53,8 @@ impl CachedPod {
     }
 
     /// Decodes a Pod for the Job controller. If diagnosis is enabled, `diagnosed` is the store that has the previous
-    /// version. A succeeded Pod gets a `PodAttempt` only if it ended recently and the previous version had not
-    /// succeeded yet.
+    /// version. A succeeded Pod gets a `PodAttempt` only if it is uncounted, or if it ended recently and the previous
+    /// version had not succeeded yet.
     pub(super) fn decode(
         text: &str,
         diagnosed: Option<&Store<Self>>,
@@ -69,7 +69,7 @@ impl CachedPod {
             let attempt =
                 PodAttempt::of(&wire, old.as_deref().and_then(Self::any_attempt).map(|old| &**old), now, mask);
             let is_known = old.is_some_and(|old| *old.uid() == attempt.uid && old.has_succeeded());
-            let is_needed = !attempt.has_succeeded() || attempt.is_recent(now) && !is_known;
+            let is_needed = !attempt.has_succeeded() || attempt.is_uncounted || attempt.is_recent(now) && !is_known;
             is_needed.then(|| (flavor, Arc::new(attempt)))
         });
         Ok(Self::Whole { pod: Arc::new(wire.into_model()?), is_co_owned, attempt })
@@ -168,7 +168,7 @@ impl Cached for CachedPod {
         match self {
             Self::Whole { pod, .. } => pod.concerns_jobs(),
             Self::Counted(_) => true,
-            Self::PodAttempt(attempt) => !attempt.has_succeeded(),
+            Self::PodAttempt(attempt) => !attempt.has_succeeded() || attempt.is_uncounted,
         }
     }
 }

@@ -43,6 +43,14 @@ pub(super) trait Controller: Send + Sync {
         None
     }
 
+    /// Whether the instance only observes, and knows of an adoption that has lapsed.
+    fn has_lapses(&self) -> bool {
+        false
+    }
+
+    /// Announces those lapses without waiting for them to last, because the process is about to exit.
+    fn announce_lapses(&self) {}
+
     /// The numbers of actors, queued keys and cached objects.
     fn counts(&self) -> Counts;
 }

@@ -38,7 +38,7 @@ pub(super) struct LeaderLoop {
 impl LeaderLoop {
     /// Acquires the Lease and leads, repeatedly, until `stop`. If this replica leads at that point, its events are
     /// flushed before it releases the Lease.
-    pub(super) async fn run(mut self, stop: CancellationToken, event_writer: &EventWriter) {
+    pub(super) async fn run(mut self, stop: CancellationToken, event_writer: &EventWriter) -> Elector {
         self.elector.announce();
         let prepare = async {
             self.elector.look().await;
@@ -52,6 +52,7 @@ impl LeaderLoop {
             self.controllers.iter().for_each(|controller| controller.end_term());
         }
         self.elector.release().await;
+        self.elector
     }
 
     /// Leads for one term. Returns `true` after a graceful shutdown, and `false` if leadership was lost.

@@ -14,7 +14,8 @@ use super::namespaces::{instances, warn_of_missing};
 use super::readiness::Readiness;
 use super::scheduler_queue::SchedulerQueue;
 use super::{
-    Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, heartbeat, managed_by, receiver_faults,
+    Counts, Deps, Metrics, Observer, Options, Registration, RunOptions, Serves, exit, heartbeat, managed_by,
+    receiver_faults,
 };
 use crate::cache::{CacheSource, Caches, Needs};
 use crate::clock::Clock;
@@ -252,11 +253,19 @@ impl Manager {
                 let abort = CancellationToken::new();
                 let working = controllers.iter().map(|controller| controller.work(&stop, budget, &abort));
                 tokio::join!(join_all(working), stop.cancelled());
+                exit::announce_lapses(&controllers, None, &run_options.notifier).await;
             }
             Some(Candidate { elector, events, lease_duration }) => {
                 let lease_event_writer = EventWriter::start(events);
-                let leader_loop = LeaderLoop { elector, controllers, readiness, budget, sync_timeout: lease_duration };
-                leader_loop.run(stop, &event_writer).await;
+                let leader_loop = LeaderLoop {
+                    elector,
+                    controllers: controllers.clone(),
+                    readiness,
+                    budget,
+                    sync_timeout: lease_duration,
+                };
+                let elector = leader_loop.run(stop, &event_writer).await;
+                exit::announce_lapses(&controllers, Some(elector), &run_options.notifier).await;
                 lease_event_writer.end().await;
             }
         }

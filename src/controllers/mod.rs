@@ -18,6 +18,7 @@ mod calendars;
 mod controller;
 mod created_jobs;
 mod cronjob;
+mod exit;
 mod expiry;
 mod heartbeat;
 mod job;

@@ -16,7 +16,9 @@ use super::{Instance, StoredEvent, text};
 use crate::api::DecodeError;
 use crate::api::pod::WirePod;
 use crate::mask::Mask;
-use crate::model::{COMPLETION_INDEX, Diagnosis, FailureKind, JobObject, Member, ObjectKey, Uid, WallTime};
+use crate::model::{
+    COMPLETION_INDEX, Diagnosis, FailureKind, JobObject, Member, ObjectKey, TRACKING_FINALIZER, Uid, WallTime,
+};
 
 const TASK: &str = "volcano.sh/task-spec";
 const TASK_INDEX: &str = "volcano.sh/task-index";
@@ -33,6 +35,8 @@ pub(crate) struct PodAttempt {
     pub(crate) stage: PodStage,
     /// Whether no scheduler has bound it or found that no node fits.
     pub(crate) awaits_scheduler: bool,
+    /// Whether it has ended and still has the Job controller's tracking finalizer.
+    pub(crate) is_uncounted: bool,
     /// Whether its volumes and its network are ready.
     is_set_up: bool,
     /// When its deletion was first requested. The kubelet's final DELETE overwrites that time in the Pod.
@@ -143,6 +147,7 @@ impl PodAttempt {
             member,
             stage,
             awaits_scheduler: view.awaits_scheduler(),
+            is_uncounted: has_ended && metadata.finalizer_index(TRACKING_FINALIZER).is_some(),
             is_set_up: view.is_set_up(),
             deleted: view.deleted,
             grace_end,

@@ -27,7 +27,11 @@ impl FormerPods {
     }
 
     /// Adds or updates a Pod that has succeeded or been deleted.
-    pub(crate) fn remember(&mut self, pod: Arc<PodAttempt>) {
+    pub(crate) fn remember(&mut self, mut pod: Arc<PodAttempt>) {
+        // This copy is read only once the Pod has left the cache, which keeps it until it is counted.
+        if pod.is_uncounted {
+            Arc::make_mut(&mut pod).is_uncounted = false;
+        }
         match self.pods.iter_mut().find(|known| known.uid == pod.uid) {
             // Later versions of a succeeded Pod are decoded without the earlier ones, and so show less.
             Some(known) if known.has_succeeded() => {}

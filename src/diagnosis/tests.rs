@@ -40,6 +40,7 @@ fn job(reason: Option<&str>) -> JobObject {
         completed: "".into(),
         containers: "".into(),
         rules: [].into(),
+        managed_by: None,
         condition: reason.map(|reason| (reason.into(), "Job has reached the specified backoff limit".into())),
     };
     let progress = Some(Box::new(progress));

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use super::Run;
 use crate::model::{
-    Health, History, IncidentCondition, Kinds, Lapse, NotificationKind, RunKey, SuccessClock, Suspension, WallTime,
+    Health, History, IncidentCondition, Kinds, LapseReport, NotificationKind, RunKey, SuccessClock, Suspension,
+    WallTime,
 };
 
 /// Why a CronJob is not `Healthy`.
@@ -25,8 +26,7 @@ pub(crate) struct HealthReason {
     pub(crate) is_over: bool,
     /// Whether a user has suspended or paused the CronJob since the problem began. It then fires no alert.
     pub(crate) is_acknowledged: bool,
-    /// Set if the problem is the CronJob's adoption.
-    pub(crate) lapse: Option<Lapse>,
+    pub(crate) lapse: Option<LapseReport>,
 }
 
 /// The current state of one of the two conditions of an incident.
@@ -84,7 +84,12 @@ impl HealthReason {
 
     /// Whether the problem lies in how the CronJob is set up, and not in one of its runs.
     pub(super) fn is_about_configuration(&self) -> bool {
-        self.health == Health::Invalid || self.lapse.is_some()
+        self.health == Health::Invalid || self.is_lapse_of_adoption()
+    }
+
+    /// Whether it is a lapse of the whole CronJob, and not of one Job.
+    pub(crate) fn is_lapse_of_adoption(&self) -> bool {
+        self.lapse.is_some() && self.job.is_none()
     }
 
     /// The container's output that a notification of this reason has.

@@ -27,6 +27,14 @@ pub(crate) struct IncidentChange {
     now: WallTime,
 }
 
+/// Whether chat has yet to learn what became of a CronJob after its lapse.
+#[derive(PartialEq, Eq)]
+enum LapseEnd {
+    Settled,
+    /// The incident keeps the lapse as its `stuck` until that is known.
+    Pending,
+}
+
 /// Returns the incident and the unsent notifications that follow from `assessment`.
 pub(crate) fn advance(
     history: &History,
@@ -46,7 +54,9 @@ pub(crate) fn advance(
 
     let ended_problem = change.update_condition(&mut incident.problem, &assessment.problem, assessment);
     let ended_behind = change.update_condition(&mut incident.behind, &assessment.behind, assessment);
-    change.update_stuck(&mut incident, assessment, route);
+    if change.follow_up_lapse(&mut incident, assessment, route) == LapseEnd::Settled {
+        change.update_stuck(&mut incident, assessment, route);
+    }
 
     if let Some(problem) = &mut incident.problem {
         change.announce_problem(problem, assessment.problem.unacknowledged(), route);
@@ -67,7 +77,7 @@ fn has_receiver(announcement: &Announcement, route: &NotificationRoute) -> bool 
 }
 
 /// The receivers that get `kind`, whether for each run or for changes of the incident.
-fn subscribers(kind: NotificationKind, route: &NotificationRoute) -> Vec<Arc<str>> {
+pub(crate) fn subscribers(kind: NotificationKind, route: &NotificationRoute) -> Vec<Arc<str>> {
     let recipients =
         route.0.iter().filter(|recipient| recipient.runs.contains(kind) || recipient.changes.contains(kind));
     recipients.map(|recipient| recipient.name.clone()).collect()
@@ -197,6 +207,38 @@ impl IncidentChange {
         Some(condition.clone())
     }
 
+    /// If a lapse has been repaired and the condition stays open, tells chat why, without waiting for a reminder.
+    fn follow_up_lapse(
+        &mut self,
+        incident: &mut Incident,
+        assessment: &Assessment,
+        route: &NotificationRoute,
+    ) -> LapseEnd {
+        let had_lapse = incident.stuck.as_ref().is_some_and(Stuck::is_lapse);
+        let has_lapse = assessment.stuck.as_ref().is_some_and(HealthReason::is_lapse_of_adoption);
+        let Some(condition) = &mut incident.problem else { return LapseEnd::Settled };
+        if !had_lapse || has_lapse || !condition.is_open(self.now) {
+            return LapseEnd::Settled;
+        }
+        // A run that is only late is about to start, now that it has a controller.
+        let is_lasting = |reason: &&HealthReason| {
+            let is_late = matches!(reason.health, Health::Overdue | Health::Blocked) && reason.lapse.is_none();
+            !is_late && !reason.is_over
+        };
+        let Some(reason) = assessment.problem.unacknowledged().iter().find(is_lasting) else {
+            let has_stuck_job = assessment.stuck.as_ref().is_some_and(|stuck| stuck.job.is_some());
+            return if has_stuck_job { LapseEnd::Settled } else { LapseEnd::Pending };
+        };
+
+        let kind = reason.health.kind();
+        let notified = route.of(kind, Some(condition.notified.as_deref().unwrap_or_default()));
+        let chats = notified.filter(|recipient| recipient.is_chat_for(kind));
+        let to = chats.map(|recipient| recipient.name.clone()).collect();
+        self.send(self.announcement(kind, reason.notified_run()), kind, to, route);
+        (condition.notified_at, condition.has_unreported_change) = (self.now, false);
+        LapseEnd::Settled
+    }
+
     /// Stores which run is stuck. If none was before, notifies the receivers that get `stuck` for each run.
     fn update_stuck(&mut self, incident: &mut Incident, assessment: &Assessment, route: &NotificationRoute) {
         let Some(reason) = &assessment.stuck else {
@@ -283,7 +325,8 @@ impl IncidentChange {
         reasons: &[HealthReason],
         route: &NotificationRoute,
     ) {
-        if !condition.is_open(self.now) {
+        // The output of an earlier run does not explain a lapse.
+        if !condition.is_open(self.now) || reasons.first().is_some_and(HealthReason::is_lapse_of_adoption) {
             return;
         }
         for reason in reasons.iter().filter(|reason| !reason.is_over && reason.output().is_some()) {
@@ -378,7 +421,7 @@ fn stuck_run(reason: &HealthReason) -> Stuck {
         stuck.job = run.job.clone();
         stuck.cause = run.cause.clone().map(Arc::new);
     }
-    if stuck.job.is_some() {
+    if stuck.job.is_some() || reason.lapse.is_some() {
         stuck.since = Some(reason.began.trunc_subsecs(0));
     }
     stuck
@@ -387,7 +430,7 @@ fn stuck_run(reason: &HealthReason) -> Stuck {
 /// Ignores the message, because its wording changes with each retry of the kubelet.
 fn is_same_problem(one: &Stuck, other: &Stuck) -> bool {
     let kind = |stuck: &Stuck| stuck.cause.as_ref().map(|cause| cause.kind);
-    one.job == other.job && kind(one) == kind(other)
+    one.job == other.job && one.is_lapse() == other.is_lapse() && kind(one) == kind(other)
 }
 
 /// Whether the log that `stored` lacks has been read since.

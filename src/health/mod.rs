@@ -6,8 +6,8 @@
 //! - Only [`advance`] turns an assessment into notifications.
 //!
 //! Begin with [`assess`]. It calls methods of [`Facts`], which are grouped by topic: `stop` (suspensions and pauses),
-//! `starts` (runs that do not start), `progress` (Jobs that do not end), `results` (failed and missed runs) and `owed`
-//! (the annotation `succeed-within`).
+//! `starts` (runs that do not start), `progress` (Jobs that do not end), `stranded` (Jobs without a controller),
+//! `results` (failed and missed runs) and `owed` (the annotation `succeed-within`).
 
 mod assessment;
 mod incident;
@@ -18,6 +18,7 @@ mod results;
 mod run;
 mod starts;
 mod stop;
+mod stranded;
 #[cfg(test)]
 mod tests;
 pub(crate) mod text;
@@ -28,12 +29,13 @@ use chrono::TimeDelta;
 
 use self::assessment::ConditionState;
 pub(crate) use self::assessment::{Assessment, HealthReason};
-pub(crate) use self::incident::{IncidentChange, advance};
+pub(crate) use self::incident::{IncidentChange, advance, subscribers};
 pub(crate) use self::progress::{Active, Queued, STARTUP};
 pub(crate) use self::queues::{Queues, Stage};
 pub(crate) use self::run::{Run, RunOutcome, RunSource, display_as_serialized};
 pub(crate) use self::starts::QUEUE_SHOWN_AFTER;
 use self::stop::Stop;
+pub(crate) use self::stranded::STRANDED_AFTER;
 use crate::model::{Health, History, Lapse, WallTime, earlier_of};
 use crate::plan::{CronJobObject, InvalidSchedule, PendingRuns, Plan};
 use crate::schedule::Zone;
@@ -172,6 +174,8 @@ impl Facts<'_> {
             lapse
         } else if let Some(invalid) = self.invalid() {
             invalid
+        } else if let Some(stranded) = self.stranded_job(timer) {
+            stranded
         } else if let Some(stuck_job) = self.stuck_job(stop, timer) {
             stuck_job
         } else if let Some(delay) = delay.filter(|delay| delay.health.is_unhealthy()) {
@@ -189,7 +193,7 @@ impl Facts<'_> {
         let Some(stuck) = stuck else { return problems };
         // A stuck run does not hide the failure of a later one.
         let is_later_failure = |other: &HealthReason| {
-            let is_stuck_run = stuck.health == Health::Blocked && stuck.lapse.is_none();
+            let is_stuck_run = stuck.health == Health::Blocked && !stuck.is_lapse_of_adoption();
             is_stuck_run && other.health == Health::Failing && other.run.at > stuck.run.at
         };
         let index = match problems.iter().position(is_later_failure) {

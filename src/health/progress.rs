@@ -38,6 +38,8 @@ pub(crate) struct Active<'a> {
     /// When that obstacle expires, unless its Warning is repeated.
     pub(crate) expiry: Option<WallTime>,
     pub(crate) queued: Option<Queued>,
+    /// Whether this installation's Job controller runs the Job.
+    pub(crate) is_run_by_us: bool,
 }
 
 /// The wait of a Job in the queue of its Job controller or of the scheduler, during which none of its limits applies.

@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use super::{Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
-use crate::model::{Health, Lapse, MANAGED_LABEL, RunKey, WallTime, earlier_of, later_of};
+use crate::model::{Health, Lapse, LapseReport, MANAGED_LABEL, RunKey, WallTime, earlier_of, later_of};
 use crate::plan::Budget;
 
 /// How far `status.lastScheduleTime` may be ahead of `now`. The CronJob may have been read well after `now` was taken.
@@ -31,8 +31,9 @@ impl Facts<'_> {
     }
 
     /// The reason for an adoption that has stopped working.
-    pub(super) fn lapsed(&self) -> Option<HealthReason> {
-        let (health, cause, message) = match self.lapse? {
+    pub(crate) fn lapsed(&self) -> Option<HealthReason> {
+        let kind = self.lapse?;
+        let (health, cause, message) = match kind {
             Lapse::OnlyObserved => (
                 Health::Blocked,
                 "OnlyObserved",
@@ -55,8 +56,10 @@ impl Facts<'_> {
                  its policies. Adopt it again, or release it"
                     .to_owned(),
             ),
+            Lapse::StrandedJob => return None,
         };
-        Some(HealthReason { cause: Some(cause.to_owned()), lapse: self.lapse, ..self.general(health, message) })
+        let lapse = LapseReport::new(kind, self.history().scheduling.lapsed.unwrap_or(self.now));
+        Some(HealthReason { cause: Some(cause.to_owned()), lapse: Some(lapse), ..self.general(health, message) })
     }
 
     /// Like [`Self::lapsed`], once the lapse has lasted long enough to be announced.

@@ -101,6 +101,7 @@ impl Case {
             run,
             job: None,
             pods: None,
+            is_run_by_us: false,
             held_since: *held_since,
             expiry: None,
             queued: None,

@@ -48,6 +48,11 @@ pub(crate) fn time(at: WallTime, zone: Zone) -> String {
     }
 }
 
+/// Describes a Job that waits for the Job controller in its `spec.managedBy`.
+pub(crate) fn needs_job_controller(job: impl std::fmt::Display, manager: &str) -> String {
+    format!("{job} is unfinished and only {manager} can run it")
+}
+
 /// Describes a controller outage that lasts until `now`.
 pub(crate) fn no_leader(since: WallTime, now: WallTime, zone: Zone) -> String {
     let (since, ago) = (time(since, zone), relative(since, now));

@@ -7,7 +7,7 @@ pub const COMPLETION_INDEX_VARIABLE: &str = "JOB_COMPLETION_INDEX";
 /// `spec.managedBy` of the built-in controller. An unset field means the same.
 pub const MANAGED_BY_BUILT_IN: &str = "kubernetes.io/job-controller";
 /// `spec.managedBy` of this controller, unless it is given another name.
-pub const MANAGED_BY_US: &str = "cronjob-controller.dev/job-controller";
+pub const MANAGED_BY_US: &str = crate::model::JOB_CONTROLLER_NAME;
 /// `apiVersion` of a Job.
 pub const API_VERSION: &str = "batch/v1";
 /// `kind` of a Job.

@@ -5,6 +5,8 @@
 
 use chrono::TimeDelta;
 
+use super::WallTime;
+
 /// The label that an adopted CronJob has, with the value `true`.
 pub(crate) const MANAGED_LABEL: &str = "cronjob-controller.dev/managed";
 /// Takes the place of `spec.startingDeadlineSeconds` in an adopted CronJob.
@@ -13,6 +15,9 @@ pub(crate) const DEADLINE_ANNOTATION: &str = "cronjob-controller.dev/starting-de
 pub(crate) const CREATED_BY_ANNOTATION: &str = "cronjob-controller.dev/created-by";
 /// Set on a CronJob while `release --hand-back-jobs` replaces its Jobs. No run starts until it is removed.
 pub(crate) const HAND_BACK_ANNOTATION: &str = "cronjob-controller.dev/hand-back";
+
+/// `spec.managedBy` of our Job controller, unless it is given another name.
+pub(crate) const JOB_CONTROLLER_NAME: &str = "cronjob-controller.dev/job-controller";
 
 /// Which of the two signs of adoption a CronJob has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,8 +60,8 @@ impl Adoption {
     }
 }
 
-/// Why the adoption of a CronJob has stopped working although it was not released.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Why a CronJob depends on this controller without being served by it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Lapse {
     /// The installation only observes, as after `helm rollback`.
     OnlyObserved,
@@ -64,6 +69,8 @@ pub(crate) enum Lapse {
     LostLabel,
     /// The deadline is back in the spec, so the built-in controller starts the runs and ignores the policies.
     RestoredDeadline,
+    /// A Job names our Job controller in `spec.managedBy`, and none is running it. The CronJob need not be adopted.
+    StrandedJob,
 }
 
 impl Lapse {
@@ -73,8 +80,23 @@ impl Lapse {
     /// The `kubectl cron` command that ends it. It starts no run that a policy holds.
     pub(crate) fn repair(self) -> &'static str {
         match self {
-            Self::OnlyObserved => "release --without-policies --hand-back-jobs",
+            Self::OnlyObserved | Self::StrandedJob => "release --without-policies --hand-back-jobs",
             Self::LostLabel | Self::RestoredDeadline => "adopt",
         }
+    }
+}
+
+/// A lapse as it is reported.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LapseReport {
+    pub(crate) kind: Lapse,
+    pub(crate) since: WallTime,
+    /// [`Lapse::repair`], with any flag that this case needs.
+    pub(crate) repair: String,
+}
+
+impl LapseReport {
+    pub(crate) fn new(kind: Lapse, since: WallTime) -> Self {
+        Self { kind, since, repair: kind.repair().to_owned() }
     }
 }

@@ -96,7 +96,7 @@ pub(crate) struct Stuck {
     pub(crate) at: WallTime,
     /// The Job that does not end.
     pub(crate) job: Option<Arc<str>>,
-    /// When the problem began. Releases up to 0.4.0 did not store that.
+    /// When the problem began. It is stored for a Job, except by releases up to 0.4.0, and for a lapse.
     pub(crate) since: Option<WallTime>,
     pub(crate) cause: Option<Arc<Diagnosis>>,
 }
@@ -118,6 +118,13 @@ pub(crate) struct SuccessClock {
     pub(crate) owed: Option<WallTime>,
     /// For how long the CronJob has been suspended since `owed`, not counting its latest [`Suspension`].
     pub(crate) paused_s: u32,
+}
+
+impl Stuck {
+    /// Whether it stands for a lapse of the adoption.
+    pub(crate) fn is_lapse(&self) -> bool {
+        self.job.is_none() && self.since.is_some()
+    }
 }
 
 impl IncidentCondition {

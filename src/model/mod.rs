@@ -38,7 +38,8 @@ mod run;
 mod run_result;
 
 pub(crate) use adoption::{
-    Adoption, CREATED_BY_ANNOTATION, DEADLINE_ANNOTATION, HAND_BACK_ANNOTATION, Lapse, MANAGED_LABEL,
+    Adoption, CREATED_BY_ANNOTATION, DEADLINE_ANNOTATION, HAND_BACK_ANNOTATION, JOB_CONTROLLER_NAME, Lapse,
+    LapseReport, MANAGED_LABEL,
 };
 pub use batch_job::{
     BatchJob, BatchJobSpec, BatchJobStatus, CompletionMode, JobCondition, PodReplacement, PodTemplate, UncountedPods,

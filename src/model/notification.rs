@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::run::named;
-use super::{Flavor, JobResult, ObjectKey, RunKey, RunRecord, Uid, WallTime};
+use super::{Flavor, JobResult, LapseReport, ObjectKey, RunKey, RunRecord, Uid, WallTime};
 
 /// The reason of the Warning event about a receiver that has rejected a notification.
 pub(crate) const REJECTED_REASON: &str = "NotificationRejected";
@@ -244,6 +244,7 @@ pub(crate) struct Notification {
     pub(crate) outcome: String,
     /// Whether the run explains the notification. It does not if an adoption lapses, or an incident ends without a run.
     pub(crate) is_about_run: bool,
+    pub(crate) lapse: Option<LapseReport>,
     /// Whether the outcome is `Running` although no container has started.
     pub(crate) is_pending: bool,
     /// One word, such as `OOMKilled` or `Forbid`.

@@ -1,6 +1,7 @@
 //! The labels, annotations and finalizer that this controller adds to Jobs and CronJobs, and the types that carry them:
 //! [`JobObject`] for an existing Job and [`NewJob`] for one to create. Also the values of a CronJob's metrics.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -60,6 +61,8 @@ pub(crate) struct JobProgress {
     pub(crate) containers: Box<str>,
     /// The rules of the Job's `podFailurePolicy`. They too are kept only once it has Pods.
     pub(crate) rules: Box<[super::PodFailureRule]>,
+    /// `spec.managedBy`, while the Job is unfinished and not suspended, if that may name our Job controller.
+    pub(crate) managed_by: Option<Cow<'static, str>>,
 }
 
 impl JobProgress {
@@ -131,6 +134,11 @@ impl JobObject {
 
     pub(crate) fn state(&self) -> Option<JobState> {
         self.progress.as_ref().map(|progress| progress.state)
+    }
+
+    /// See [`JobProgress::managed_by`].
+    pub(crate) fn managed_by(&self) -> Option<&str> {
+        self.progress.as_ref()?.managed_by.as_deref()
     }
 
     /// Whether it waits in a Volcano queue, or for Volcano to create its Pods.

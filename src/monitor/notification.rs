@@ -3,8 +3,10 @@
 
 use chrono::SecondsFormat;
 
-use crate::health::{Assessment, HealthReason};
-use crate::model::{Announcement, Health, KeepOutput, Notification, NotificationKind, Reason, RunKey, WallTime};
+use crate::health::{Assessment, HealthReason, assess, subscribers};
+use crate::model::{
+    Announcement, Health, KeepOutput, Notification, NotificationKind, NotificationRoute, Reason, RunKey, WallTime,
+};
 use crate::query::{Analysis, AsOf, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource};
 
 impl CronJobSnapshot {
@@ -17,7 +19,32 @@ impl CronJobSnapshot {
         assessment: &'a Assessment,
     ) -> impl Fn(&Announcement) -> Notification {
         let analysis = Analysis::new(self, as_of, evidence);
-        move |announcement| analysis.notification(announcement, assessment)
+        move |announcement| analysis.notification(announcement, reported_reason(announcement, assessment), assessment)
+    }
+
+    /// The notification of a lapse that began at `since`, however recent that is. Returns `None` if there is no lapse,
+    /// or if a suspension acknowledges it.
+    pub(crate) fn early_lapse_notification(
+        &self,
+        as_of: AsOf,
+        since: WallTime,
+        route: &NotificationRoute,
+    ) -> Option<Notification> {
+        if self.cronjob.spec.suspend || self.cronjob.deleting {
+            return None;
+        }
+        let evidence = Evidence::default();
+        let analysis = Analysis::new(self, as_of, &evidence);
+        let facts = analysis.facts(None);
+        let mut reason = facts.lapsed()?;
+        reason.lapse.as_mut()?.since = since;
+
+        let (kind, failures) = (NotificationKind::Stuck, analysis.history().scheduling.consecutive_failures);
+        let mut announcement = Announcement::new(kind, reason.notified_run(), failures, as_of.now);
+        announcement.to = Some(subscribers(kind, route));
+        let mut notification = analysis.notification(&announcement, Some(&reason), &assess(&facts));
+        notification.open_problems = notification.open_problems.with(kind);
+        Some(notification)
     }
 }
 
@@ -42,13 +69,22 @@ fn reported_reason<'a>(announcement: &Announcement, assessment: &'a Assessment) 
 }
 
 impl Analysis<'_> {
-    fn notification(&self, announcement: &Announcement, assessment: &Assessment) -> Notification {
+    fn notification(
+        &self,
+        announcement: &Announcement,
+        reason: Option<&HealthReason>,
+        assessment: &Assessment,
+    ) -> Notification {
         let cronjob = &self.snapshot.cronjob;
         let Announcement { kind, run: key, failures_in_a_row, time, to, settled, is_follow_up } = announcement.clone();
         let unrecorded = self.newest_unrecorded();
-        let run = self.announced_run(kind, &key, unrecorded.as_ref());
+        let mut run = self.announced_run(kind, &key, unrecorded.as_ref());
+        let is_lapse_of_adoption = reason.is_some_and(HealthReason::is_lapse_of_adoption);
+        if is_lapse_of_adoption {
+            // The last run only gives the notification its id. Its Job and its output explain nothing.
+            run = Run::new(key.at, run.outcome, run.source);
+        }
         let blocker = self.blocker_of(&run);
-        let reason = reported_reason(announcement, assessment);
 
         let cause = match kind {
             NotificationKind::Stuck | NotificationKind::Behind => reason
@@ -70,13 +106,13 @@ impl Analysis<'_> {
         let may_send_output = kind.is_problem() && cronjob.policy().keep_output != KeepOutput::No;
         let output = if may_send_output { run.output().or(blocker.and_then(Run::output)) } else { None };
         let ended = if is_lasting(kind) { None } else { run.ended() };
-        let lapse = reason.and_then(|reason| reason.lapse);
+        let lapse = reason.and_then(|reason| reason.lapse.clone());
         let is_about_run = match kind {
             NotificationKind::Recovered => matches!(run.outcome, RunOutcome::Succeeded | RunOutcome::Running),
-            _ => lapse.is_none(),
+            _ => !is_lapse_of_adoption,
         };
-        let command = match lapse {
-            Some(lapse) => self.command(lapse.repair()),
+        let command = match &lapse {
+            Some(lapse) => self.command(&lapse.repair),
             None => self.next_command(kind, key.at),
         };
         Notification {
@@ -98,6 +134,7 @@ impl Analysis<'_> {
             blocker: blocker.and_then(|blocker| self.snapshot.job_span(blocker)),
             outcome: run.outcome.to_string(),
             is_about_run,
+            lapse,
             is_pending: run.is_pending,
             cause: cause.map(str::to_owned),
             message,

@@ -138,9 +138,15 @@ impl Analysis<'_> {
             if !self.is_foreign(job) {
                 continue;
             }
+            // `release --hand-back-jobs` creates such a Job again, and its run goes on.
+            let may_be_handed_back = job.managed_by().is_some();
+            let successor = self.snapshot.job(&job.key.name);
+            if may_be_handed_back && successor.is_some_and(|new| new.uid != job.uid && new.managed_by().is_none()) {
+                continue;
+            }
             let run = self.outcome_of_deleted(job, *deleted_at);
             let final_at = *deleted_at + SETTLED_AFTER;
-            if self.may_be_replaced(&run) && self.now < final_at {
+            if (may_be_handed_back || self.may_be_replaced(&run)) && self.now < final_at {
                 review.is_ahead = true;
                 review.revisit(final_at);
             } else {

@@ -10,7 +10,7 @@
 //!
 //! # Invariants
 //!
-//! - No method of [`Notifier`] that the controllers call waits for a receiver.
+//! - No method of [`Notifier`] that a reconcile calls waits for a receiver.
 //! - Only the HTTP transport sees URLs and tokens, and nothing that it returns contains them.
 //! - Queues exist only in memory. The caller stores a notification until it is settled, and submits it again after a
 //!   failover.

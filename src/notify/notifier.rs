@@ -29,6 +29,9 @@ use crate::util::lock::Mutex;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the workers may keep sending during shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a process that has no successor waits for its receivers before that.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+const DRAIN_POLL: Duration = Duration::from_millis(100);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Sends notifications and the heartbeat. Clones share their queues. The default has no receivers.
@@ -138,6 +141,18 @@ impl Notifier {
             _ = join(workers, heartbeat) => {}
             () = async { stop.cancelled().await; sleep(FLUSH_TIMEOUT).await } => {}
         }
+    }
+
+    /// Sends what is queued without waiting for the next update of a group, and waits up to ten seconds for the
+    /// receivers. It is for a process that exits without a successor.
+    pub(crate) async fn drain(&self) {
+        self.update(State::stop_holding);
+        let drained = async {
+            while self.update(|state| state.has_pending()) == Some(true) {
+                sleep(DRAIN_POLL).await;
+            }
+        };
+        _ = timeout(DRAIN_TIMEOUT, drained).await;
     }
 
     pub(super) fn shared(&self) -> Option<&Shared> {

@@ -50,6 +50,7 @@ impl Sample {
             blocker: None,
             outcome: "Failed".to_owned(),
             is_about_run: true,
+            lapse: None,
             is_pending: false,
             cause: Some("Test".to_owned()),
             message: Some(TEST_MESSAGE.to_owned()),

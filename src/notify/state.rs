@@ -256,7 +256,7 @@ impl State {
     ) {
         let id = (key.0, key.1.clone());
         for outbox in &mut self.outboxes {
-            if outbox.outbreaks.set_firing(&id, !firing.is_empty()) {
+            if outbox.outbreaks.set_firing(&id, firing) {
                 outbox.on_changed(None);
             }
         }
@@ -276,6 +276,17 @@ impl State {
 
     pub(super) fn faults(&mut self, index: usize) -> &mut Faults {
         &mut self.outboxes[index].faults
+    }
+
+    pub(super) fn has_pending(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
+    pub(super) fn stop_holding(&mut self) {
+        for outbox in &mut self.outboxes {
+            outbox.outbreaks.stop_holding();
+            outbox.on_changed(None);
+        }
     }
 
     pub(super) fn end_term(&mut self) {

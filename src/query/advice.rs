@@ -56,6 +56,9 @@ impl Analysis<'_> {
             // Any other advice would be based on a stale status, or would need the controller.
             return self.for_outage();
         }
+        if let Some(lapse) = self.assess().stuck.and_then(|stuck| stuck.lapse) {
+            return vec![suggest("To let the built-in Job controller take over", self.command(&lapse.repair))];
+        }
         let mut advice = Vec::from_iter(self.for_state(health, run));
         if let Some(run) = run
             && health != Health::Invalid

@@ -16,7 +16,7 @@ use super::{AsOf, Controller, CronJobRecord, CronJobSnapshot, pods};
 use crate::api::wire;
 use crate::client::{Client, collection};
 use crate::diagnosis::{JobFindings, LogEnd, PodAttempt, StoredEvent, diagnose};
-use crate::health::Queues;
+use crate::health::{Queues, STRANDED_AFTER};
 use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Policy, Uid, WallTime};
 
 /// For one CronJob, the Pods of this many Jobs are read.
@@ -250,7 +250,21 @@ impl CronJobSnapshot {
 
     /// The Jobs whose Pods may show a cause that the run history lacks.
     fn unexplained_jobs(&self, now: WallTime) -> impl Iterator<Item = &JobObject> {
-        self.unexplained_slow_job(now).into_iter().chain(self.unexplained_failed_job())
+        let slow = self.unexplained_slow_job(now);
+        let stranded = self.possibly_stranded_job(now).filter(|job| slow.is_none_or(|slow| slow.uid != job.uid));
+        [slow, stranded, self.unexplained_failed_job()].into_iter().flatten()
+    }
+
+    /// What a command assumes: the controller that runs a CronJob also runs its Jobs, or else stores them as stuck.
+    pub(super) fn seems_run_by_us(&self, job: &JobObject) -> bool {
+        self.cronjob.controller == Controller::Ours && self.cronjob.history.get().stuck(&job.key.name).is_none()
+    }
+
+    /// The oldest Job whose Pods may show that no controller runs it.
+    fn possibly_stranded_job(&self, now: WallTime) -> Option<&JobObject> {
+        let jobs = self.jobs.iter().flatten().filter(|job| job.managed_by().is_some() && !self.seems_run_by_us(job));
+        let oldest: &JobObject = jobs.min_by_key(|job| job.creation_time)?;
+        (now - oldest.creation_time? >= STRANDED_AFTER).then_some(oldest)
     }
 
     /// The oldest Job that may be stuck, unless the history has its cause.

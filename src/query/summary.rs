@@ -100,8 +100,13 @@ impl Analysis<'_> {
 
     /// Adds what the evidence shows about the unfinished `job` of `run`.
     fn active_run<'a>(&'a self, run: &'a Run, job: Option<&'a JobObject>) -> Active<'a> {
-        let mut active = Active { run, job, pods: None, held_since: None, expiry: None, queued: None };
+        let mut active =
+            Active { run, job, pods: None, held_since: None, expiry: None, queued: None, is_run_by_us: false };
         let Some(job) = job else { return active };
+        active.is_run_by_us = match &self.evidence.jobs_run_by_us {
+            Some(jobs) => jobs.contains(&job.uid),
+            None => self.snapshot.seems_run_by_us(job),
+        };
         if self.evidence.knows_pods_of(job) {
             active.pods = Some(self.evidence.attempts(job));
         }

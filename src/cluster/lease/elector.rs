@@ -287,6 +287,12 @@ impl Elector {
         }
     }
 
+    /// Whether the Lease can be read, and another process holds it.
+    pub(crate) async fn has_successor(&self) -> bool {
+        let Ok(lease) = self.api.get(self.election.timing.request_deadline()).await else { return false };
+        !lease.holder().is_empty() && lease.holder() != self.election.identity
+    }
+
     async fn try_release(&self) -> Result<(), ApiFailure> {
         match self.release_once().await {
             // A cancelled renewal may have been applied after the read. Then this process still holds the Lease.

@@ -172,6 +172,14 @@ impl Controller for CronJobController {
         })
     }
 
+    fn has_lapses(&self) -> bool {
+        self.handler.shared.has_lapses()
+    }
+
+    fn announce_lapses(&self) {
+        self.handler.shared.announce_lapses();
+    }
+
     fn counts(&self) -> Counts {
         let mut engine = self.handler.queue.supervisor().counts() + self.reads.supervisor().counts();
         engine.queues.queued += self.handler.shared.table.keys_to_enqueue(self.handler.shared.settings.flavor);

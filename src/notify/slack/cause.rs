@@ -1,6 +1,6 @@
 //! Decides whether the problems of several CronJobs have the same cause.
 
-use crate::model::{FailureKind, Notification, NotificationKind, error_line};
+use crate::model::{FailureKind, Lapse, Notification, NotificationKind, error_line};
 use crate::notify::text;
 
 /// A longer line is shortened before it is compared.
@@ -19,6 +19,8 @@ pub(super) struct Cause {
     pub(super) word: Option<String>,
     /// The line without numbers and without the names of its run.
     pattern: String,
+    /// The kind of a lapse and its repair, which take the place of the pattern.
+    pub(super) lapse: Option<(Lapse, String)>,
 }
 
 impl Cause {
@@ -28,6 +30,11 @@ impl Cause {
         // Each CronJob has its own deadline, and is reported as soon as that has passed.
         if !notification.kind.is_problem() || notification.kind == NotificationKind::Behind {
             return None;
+        }
+        let (kind, word) = (notification.kind, notification.cause.clone());
+        if let Some(lapse) = &notification.lapse {
+            let lapse = Some((lapse.kind, lapse.repair.clone()));
+            return Some((Self { kind, word, pattern: String::new(), lapse }, notification.message.clone()?));
         }
         let output = notification.termination_message.as_deref().filter(|_| gets_output);
         let from_output = output.and_then(|output| error_line(output, MAX_COMPARED_BYTES));
@@ -39,7 +46,7 @@ impl Cause {
             None => return None,
         };
         let pattern = pattern(&line, notification);
-        Some((Self { kind: notification.kind, word: notification.cause.clone(), pattern }, line))
+        Some((Self { kind, word, pattern, lapse: None }, line))
     }
 }
 

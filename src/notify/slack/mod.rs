@@ -163,13 +163,14 @@ fn entry(notification: &Notification, context: MessageContext, output_bytes: usi
     let mut lines = vec![format!("{} {name} *{}*{cause}{follow_up}", text::noun(*flavor), text::predicate(*kind))];
     let time = text::timestamp(notification.scheduled_time);
     let run = notification.is_about_run.then(|| format!("Scheduled time: {time}. Outcome: {outcome}."));
-    let facts = format!("{}{failures}{success}", run.unwrap_or_default());
+    let since = notification.lapse.as_ref().map(|lapse| format!(" Since {}.", text::timestamp(lapse.since)));
+    let facts = format!("{}{}{failures}{success}", run.unwrap_or_default(), since.unwrap_or_default());
     lines.extend((!facts.is_empty()).then(|| facts.trim_start().to_owned()));
     lines.extend(message.as_ref().map(|message| code_span(message, 450)));
     if let Some(output) = context.termination_message(notification) {
         lines.extend(code_block(&output, output_bytes));
     }
-    lines.push(format!("Next: {}", code_span(&notification.command, 200)));
+    lines.push(format!("Next: {}", code_span(&notification.command, 300)));
     let (mut text, mut separator) = (lines.join("\n"), "\n");
     for link in context.links(notification).iter().filter(|_| kind.is_problem()) {
         let link = format!("{separator}<{}|{}>", escape_markup(&link.url), link.name);

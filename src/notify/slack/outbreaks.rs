@@ -12,13 +12,20 @@ use tokio::time::Instant;
 
 use super::cause::Cause;
 use crate::model::{Flavor, Notification, NotificationKind, ObjectKey, Recipient, Uid, WallTime};
+use crate::notify::Alert;
 use crate::notify::protocol::DEFAULT_LIFETIME;
 use crate::notify::queue::CAPACITY;
 
-/// The notifications of an outbreak with fewer CronJobs never wait.
+/// The notifications of an outbreak with fewer CronJobs wait for no update.
 const LARGE_FROM: usize = 5;
 /// The minutes between the updates about new problems. The last value repeats.
 const SPREAD_MINUTES: &[u64] = &[2, 8, 30, 60];
+/// The same for lapses, of which a receiver must hear within ten minutes.
+const LAPSE_SPREAD_MINUTES: &[u64] = &[2, 4];
+/// The lapses of a rollback arrive within seconds. They wait until none has arrived for this long,
+const GATHER_FOR: Duration = Duration::from_secs(7);
+/// or for this long in all.
+const GATHER_AT_MOST: Duration = Duration::from_secs(30);
 /// The minutes from the first recovery to its update, and between the later ones.
 const RECOVERY_MINUTES: &[u64] = &[2, 10, 60];
 /// A cause that has reached no other CronJob for this long has stopped spreading, so the next one is reported at once.
@@ -28,7 +35,7 @@ const PLANNING_INTERVAL: Duration = Duration::from_secs(1);
 /// How many notification IDs are kept for each CronJob.
 const MAX_IDS: usize = 4;
 
-type MemberId = (Flavor, ObjectKey);
+pub(super) type MemberId = (Flavor, ObjectKey);
 
 fn id_of(notification: &Notification) -> MemberId {
     (notification.flavor, notification.cronjob.clone())
@@ -47,12 +54,14 @@ pub(super) struct Report {
     pub(super) line: String,
     /// Whether the lines of other CronJobs have other numbers or names.
     pub(super) lines_differ: bool,
-    /// The scheduled time of the earliest affected run.
+    /// The scheduled time of the earliest affected run, or the start of the earliest lapse.
     pub(super) since: WallTime,
     /// The CronJobs that have not recovered, as far as the receiver has been notified.
     pub(super) affected: Vec<ObjectKey>,
     /// Those of `affected` that this update is about.
     pub(super) news: Vec<ObjectKey>,
+    /// The CronJobs that still have the lapse, if the cause is one.
+    pub(super) lapsed: Vec<MemberId>,
     /// Set if this update has a recovery or a deletion.
     pub(super) ending: Option<Ending>,
 }
@@ -90,6 +99,8 @@ struct Member {
     /// The IDs of its latest notifications that belong to the outbreak.
     ids: Vec<Arc<str>>,
     notified: Instant,
+    /// When its lapse began, until that is repaired. Another problem may keep it broken for longer.
+    lapsed: Option<WallTime>,
 }
 
 /// When the next update is due.
@@ -137,7 +148,18 @@ impl Outbreak {
     }
 
     /// When the update about `news` is due.
-    fn due(&self, news: &[&Member], now: Instant) -> Instant {
+    fn due(&self, cause: &Cause, news: &[&Member], now: Instant) -> Instant {
+        let paced = self.paced(news, now);
+        let arrivals = news.iter().map(|member| member.notified);
+        match (arrivals.clone().min(), arrivals.max()) {
+            (Some(first), Some(last)) if cause.lapse.is_some() => {
+                paced.max((last + GATHER_FOR).min(first + GATHER_AT_MOST))
+            }
+            _ => paced,
+        }
+    }
+
+    fn paced(&self, news: &[&Member], now: Instant) -> Instant {
         if !self.is_large() {
             return now;
         }
@@ -159,7 +181,8 @@ impl Outbreak {
             acknowledged: self.cronjobs(|condition| condition == Condition::Acknowledged).len(),
             broken: self.cronjobs(|condition| condition == Condition::Broken),
         });
-        Report {
+        let mut report = Report {
+            lapsed: Vec::new(),
             cause: cause.clone(),
             line: self.line.clone(),
             lines_differ: self.lines_differ,
@@ -167,7 +190,16 @@ impl Outbreak {
             affected: self.cronjobs(|condition| !condition.has_ended()),
             news: affected.iter().map(|member| member.cronjob.clone()).collect(),
             ending,
+        };
+        if let Some(since) = self.members.values().filter_map(|member| member.lapsed).min() {
+            let lapsed = self.members.iter().filter(|(_, member)| member.lapsed.is_some());
+            report.lapsed = lapsed.map(|(id, _)| id.clone()).collect();
+            report.affected = report.lapsed.iter().map(|(_, cronjob)| cronjob.clone()).collect();
+            if !report.news.is_empty() {
+                report.since = since;
+            }
         }
+        report
     }
 }
 
@@ -178,6 +210,8 @@ pub(in crate::notify) struct Outbreaks {
     cause_of: FxHashMap<MemberId, Arc<Cause>>,
     /// Set if the last plan has left notifications to wait.
     hold: Option<Hold>,
+    /// Set if no later update will be sent, so that nothing may wait for one.
+    is_last_update: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -219,7 +253,7 @@ impl Outbreaks {
         }
         let cause = self.by_cause.get_key_value(&cause).map_or(cause.clone(), |(known, _)| known.clone());
         self.cause_of.insert(id.clone(), cause.clone());
-        let since = notification.scheduled_time;
+        let since = notification.lapse.as_ref().map_or(notification.scheduled_time, |lapse| lapse.since);
         let outbreak = self.by_cause.entry(cause).or_insert_with(|| {
             let (members, spread, recovery) = Default::default();
             Outbreak { line: line.clone(), lines_differ: false, since, members, last_spread: now, spread, recovery }
@@ -234,7 +268,13 @@ impl Outbreaks {
         }
         let is_tracked = recipient.changes.contains(NotificationKind::Recovered);
         let condition = if is_tracked { Condition::Broken } else { Condition::Untracked };
-        let new = || Member { cronjob: notification.cronjob.clone(), condition, ids: Vec::new(), notified: now };
+        let new = || Member {
+            cronjob: notification.cronjob.clone(),
+            condition,
+            ids: Vec::new(),
+            notified: now,
+            lapsed: None,
+        };
         outbreak.members.entry(id.clone()).or_insert_with(new).update(condition, notification, now);
     }
 
@@ -253,17 +293,24 @@ impl Outbreaks {
         }
     }
 
-    /// Takes in whether a CronJob has a firing alert, and returns whether that has changed an outbreak.
-    pub(in crate::notify) fn set_firing(&mut self, id: &MemberId, is_firing: bool) -> bool {
-        let outbreak = self.cause_of.get(id).and_then(|cause| self.by_cause.get_mut(cause));
+    /// Takes in the firing alerts of a CronJob, and returns whether that has changed an outbreak.
+    pub(in crate::notify) fn set_firing(&mut self, id: &MemberId, firing: &[Alert]) -> bool {
+        let Some(cause) = self.cause_of.get(id) else { return false };
+        let (outbreak, kind) = (self.by_cause.get_mut(cause), cause.lapse.as_ref().map(|(kind, _)| *kind));
         let Some(member) = outbreak.and_then(|outbreak| outbreak.members.get_mut(id)) else { return false };
-        member.condition = match (member.condition, is_firing) {
+        let lapse = firing.iter().find_map(|alert| alert.notification.lapse.as_ref());
+        member.lapsed = lapse.filter(|lapse| Some(lapse.kind) == kind).map(|lapse| lapse.since);
+        member.condition = match (member.condition, !firing.is_empty()) {
             (Condition::Broken, false) => Condition::Acknowledged,
             (Condition::Acknowledged, true) => Condition::Broken,
             _ => return false,
         };
         self.hold = None;
         true
+    }
+
+    pub(in crate::notify) fn stop_holding(&mut self) {
+        (self.is_last_update, self.hold) = (true, None);
     }
 
     fn leave(&mut self, id: &MemberId) {
@@ -301,11 +348,12 @@ impl Outbreaks {
         for (cause, notifications) in &by_cause {
             let Some(outbreak) = self.by_cause.get(cause) else { continue };
             let news = outbreak.members_of(notifications);
-            let due = outbreak.due(&news, now);
-            if now < due {
+            let due = outbreak.due(cause, &news, now);
+            let is_shared_lapse = cause.lapse.is_some() && outbreak.members.len() > 1;
+            if now < due && !self.is_last_update {
                 let hold = hold.get_or_insert(Hold { notifications: 0, planned: now, until: due });
                 (hold.notifications, hold.until) = (hold.notifications + notifications.len(), hold.until.min(due));
-            } else if news.len() > 1 || outbreak.is_large() {
+            } else if news.len() > 1 || outbreak.is_large() || is_shared_lapse {
                 let report = Some(outbreak.report(cause, &news));
                 entries.push(Entry { notifications: notifications.clone(), report });
             } else {
@@ -341,7 +389,8 @@ impl Outbreaks {
         let Some(report) = &entry.report else { return };
         let Some(outbreak) = self.by_cause.get_mut(&report.cause).filter(|it| it.is_large()) else { return };
         if !report.news.is_empty() {
-            outbreak.spread.start_interval(SPREAD_MINUTES, now);
+            let minutes = if report.cause.lapse.is_some() { LAPSE_SPREAD_MINUTES } else { SPREAD_MINUTES };
+            outbreak.spread.start_interval(minutes, now);
         }
         if let Some(ending) = &report.ending {
             outbreak.recovery.start_interval(RECOVERY_MINUTES, now);
@@ -356,6 +405,7 @@ impl Outbreaks {
 impl Member {
     fn update(&mut self, condition: Condition, notification: &Notification, now: Instant) {
         (self.condition, self.notified) = (condition, now);
+        self.lapsed = notification.lapse.as_ref().map(|lapse| lapse.since);
         if self.ids.len() == MAX_IDS {
             self.ids.remove(0);
         }

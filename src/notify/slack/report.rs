@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::outbreaks::{Ending, Report};
+use super::outbreaks::{Ending, MemberId, Report};
 use super::{code_block, code_span};
-use crate::model::{NotificationKind, ObjectKey};
+use crate::model::{Flavor, NotificationKind, ObjectKey};
 use crate::notify::text;
 
 /// The limit for a list of CronJobs.
@@ -14,11 +14,17 @@ const MAX_NAMESPACES_BYTES: usize = 120;
 const MAX_LINE_BYTES: usize = 250;
 /// The limit for commands that name each CronJob.
 const MAX_COMMANDS_BYTES: usize = 300;
+/// The same for the repair of lapses, which no selector can replace.
+const MAX_REPAIR_BYTES: usize = 600;
 
 pub(super) fn entry(report: &Report) -> String {
     let cause = report.cause.word.as_ref().map(|word| format!(": {}", code_span(word, 60))).unwrap_or_default();
     let since = text::timestamp(report.since);
-    let remark = if report.lines_differ { "\nThe others differ only in numbers or names." } else { "" };
+    let remark = match (report.lines_differ, &report.cause.lapse) {
+        (false, _) => "",
+        (true, Some(_)) => "\nThat is the message of one of them.",
+        (true, None) => "\nThe others differ only in numbers or names.",
+    };
     let line = code_block(&report.line, MAX_LINE_BYTES).map(|block| block + remark);
     let mut lines = Vec::new();
     if !report.news.is_empty() {
@@ -69,6 +75,11 @@ fn outcome(ending: &Ending) -> String {
 
 /// The command that runs the remaining CronJobs again once recoveries have begun, or else the one that lists them.
 fn next_step(report: &Report) -> Option<String> {
+    if let Some((_, repair)) = &report.cause.lapse
+        && !report.lapsed.is_empty()
+    {
+        return Some(repair_step(repair, &report.lapsed));
+    }
     let remaining = report.ending.as_ref().map_or(&report.affected, |ending| &ending.broken);
     let first = &remaining.first()?.namespace;
     let is_one_namespace = remaining.iter().all(|cronjob| cronjob.namespace == *first);
@@ -81,6 +92,26 @@ fn next_step(report: &Report) -> Option<String> {
     }
     let command = format!("kubectl cron trigger --failed {scope} --since {}", text::timestamp(report.since));
     Some(format!("Run them again, with any others that have failed since: {}", code_span(&command, 200)))
+}
+
+/// One command line that repairs the sorted `lapsed`, or as many as fit. `--all` would include other teams' CronJobs.
+fn repair_step(repair: &str, lapsed: &[MemberId]) -> String {
+    let command = |siblings: &[MemberId]| {
+        let names = Vec::from_iter(siblings.iter().map(|(_, cronjob)| &*cronjob.name)).join(" ");
+        let (flavor, first) = &siblings[0];
+        let api = if *flavor == Flavor::Volcano { " --api volcano" } else { "" };
+        format!("kubectl cron {repair} {names} -n {}{api}", first.namespace)
+    };
+    let are_siblings = |one: &MemberId, other: &MemberId| one.0 == other.0 && one.1.namespace == other.1.namespace;
+    let line = |count: usize| Vec::from_iter(lapsed[..count].chunk_by(are_siblings).map(command)).join("; ");
+    let fitting = (1..=lapsed.len()).take_while(|count| line(*count).len() <= MAX_REPAIR_BYTES).last().unwrap_or(1);
+    let line = code_span(&line(fitting), MAX_REPAIR_BYTES);
+    if fitting == lapsed.len() {
+        return format!("Next: {line}");
+    }
+    format!(
+        "Next, for {fitting} of them: {line}\n`kubectl cron doctor --all-namespaces` gives the commands for the others."
+    )
 }
 
 /// One command for each namespace of the sorted `cronjobs`, unless that is too long.

@@ -168,6 +168,7 @@ impl Rig {
             }),
             blocker: None,
             is_about_run: true,
+            lapse: None,
             is_pending: false,
             shares_output: false,
             is_follow_up: false,

@@ -94,6 +94,13 @@ impl ReconcileState<'_> {
     /// Job. That run has no outcome yet, so the record continues from the last run that started.
     fn observation_start(&self) -> WallTime {
         let now = self.now.trunc_subsecs(0);
+        // The runs that a lapse has cost are recorded too, unless a policy may have skipped them anyway.
+        if let Some(lapsed) = self.history().scheduling.lapsed
+            && self.base.status.last_schedule_time <= Some(lapsed)
+            && !self.base.policy().is_set
+        {
+            return lapsed.min(now);
+        }
         let blocked = self.memory.runs.journal.history().scheduling.blocked.as_ref();
         let has_waiting_run = blocked.is_some_and(|blocked| blocked.cause.reason.is_concurrency());
         match self.base.status.last_schedule_time {

@@ -242,7 +242,8 @@ impl Replicas {
         });
         let (health, registry) = (setup.health.clone(), setup.registry.clone());
         let controllers = Registration::by_default();
-        let manager = Manager::new(setup, self.options.clone(), &controllers);
+        let manager =
+            Manager::with_run_options(setup, self.options.clone(), self.world.run_options.clone(), &controllers);
         let (leadership, stop) = (manager.leadership().unwrap(), CancellationToken::new());
         let task = self.tasks.spawn(manager.run(stop.clone()));
         Replica { identity, leadership, health, registry, partition, lags, shut, stop, task }

@@ -5,6 +5,7 @@
 //! separate queue in `reads`.
 
 mod admission;
+mod lapses;
 mod logs;
 mod namespaces;
 mod notifications;
@@ -18,6 +19,7 @@ use std::sync::{Arc, OnceLock};
 use dashmap::DashMap;
 use tokio::time::Instant;
 
+use self::lapses::KnownLapse;
 pub(in crate::controllers) use self::logs::LogRate;
 use self::namespaces::Namespaces;
 pub(super) use self::notifications::Notified;
@@ -42,6 +44,8 @@ pub(super) struct MonitorIo {
     namespaces: Namespaces,
     /// The CronJobs for which the events of PodGroups are being read, and until when their notifications wait for that.
     awaited_admissions: DashMap<ObjectKey, Instant>,
+    /// They outlast the term, which an uninstall may end before it stops the process.
+    lapses: DashMap<ObjectKey, KnownLapse>,
     /// When this replica last became the leader after a long time in which there was no leader.
     slow_failover: Mutex<Option<Instant>>,
     queues: OnceLock<Queues>,
@@ -61,6 +65,7 @@ impl MonitorIo {
             log_rate: deps.log_rate.clone(),
             namespaces: Namespaces::new(),
             awaited_admissions: DashMap::new(),
+            lapses: DashMap::new(),
             slow_failover: Mutex::default(),
             queues: OnceLock::new(),
         }

@@ -53,6 +53,7 @@ impl Namespaces {
             notification.cause = Some(Notification::NAMESPACE_DELETED.to_owned());
             notification.message = Some("Its namespace is being deleted".to_owned());
             notification.termination_message = None;
+            notification.lapse = None;
             notification.command = format!("kubectl get namespace {}", cronjob.key.namespace);
         }
     }

@@ -67,6 +67,7 @@ impl Shared {
     ) {
         let now = handle.now();
         let (base, history, notifier) = (handle.stored(), handle.history(), &self.options.notifier);
+        self.track_lapse(handle);
         if handle.role() == Role::Ignores {
             notified.on_deletion = None;
         }
@@ -159,6 +160,7 @@ impl Shared {
     /// Resolves the alerts of a CronJob that is deleted, or no longer run or observed. If a 404 has emptied the cache,
     /// they are left to expire, because it may have come from a proxy.
     pub(in crate::controllers::cronjob) fn resolve(&self, key: &ObjectKey) {
+        self.monitor_io.lapses.remove(key);
         let (notifier, key) = (&self.options.notifier, (self.settings.flavor, key));
         if !self.cronjobs.has_synced() {
             return notifier.forget_alerts(key);

@@ -159,7 +159,7 @@ impl Pods {
         }
         if new.has_succeeded() {
             // Ignore the deletion of a Pod that succeeded earlier. Its Job may already be forgotten.
-            let is_new = old.is_some() || !new.is_deleting();
+            let is_new = old.as_ref().map_or(!new.is_deleting(), |old| !old.has_succeeded());
             if is_new && new.is_recent(clock.wall()) {
                 self.remember(new.clone());
             }

@@ -5,14 +5,14 @@ use crate::controller::causes::{create_pod, set_pod};
 
 const KEEP_OUTPUT: &str = "cronjob-controller.dev/keep-output";
 
-fn with_evidence() -> Value {
+pub(super) fn with_evidence() -> Value {
     let mut config = config(&TYPES);
     config["receivers"].as_array_mut().unwrap().iter_mut().for_each(|it| it["terminationMessages"] = true.into());
     config["links"] = json!([{"name": "logs", "url": "https://logs.example/?pod=${podPrefix}&from=${fromMs}"}]);
     config
 }
 
-fn ended(code: i32, time: &str, message: &str) -> Value {
+pub(super) fn ended(code: i32, time: &str, message: &str) -> Value {
     json!({"terminated": {"exitCode": code, "reason": "Error", "message": message,
         "startedAt": today(time), "finishedAt": today(time)}})
 }
@@ -24,7 +24,7 @@ impl Scene {
     }
 
     /// The newest Job fails at `time`, after its Pod has written `output` and is gone.
-    async fn fail_with(&self, time: &str, output: &str) {
+    pub(super) async fn fail_with(&self, time: &str, output: &str) {
         self.until(time).await;
         create_pod(&self.world, self.api, "Failed", ended(1, time, output)).await;
         self.delete_pod().await;
@@ -132,4 +132,22 @@ async fn every_run_is_counted_once_across_restarts() {
         assert!((190..195).contains(&days["longestSeconds"].as_u64().unwrap()), "{days}");
         scene.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_a_user_terminates_shows_its_own_reason_and_not_its_deleted_pod() {
+    let scene = Scene::without_jobs(Mode::Adopted, BATCH, BATCH.cronjob(DAILY, "1h", json!({}))).await;
+    scene.until("08:00:01").await;
+    create_pod(&scene.world, BATCH, "Running", json!({"running": {"startedAt": today("08:00:01")}})).await;
+    let conditions = ["FailureTarget", "Failed"].map(|kind| {
+        json!({"type": kind, "status": "True", "reason": "ManuallyTerminated", "message": "A user has stopped it",
+            "lastTransitionTime": today("08:00:02")})
+    });
+    scene.set_job_status(json!({"startTime": today("08:00:01"), "conditions": conditions[..1]})).await;
+    scene.delete_pod().await;
+    scene.until("08:00:04").await;
+    scene.set_job_status(json!({"conditions": conditions})).await;
+    scene.expect("08:01:00", "Failing").await;
+    scene.assert_told("*failed*: `ManuallyTerminated`");
+    scene.end().await;
 }

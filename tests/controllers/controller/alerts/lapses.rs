@@ -60,7 +60,7 @@ async fn a_rollback_to_the_observer_is_announced_with_its_repair() {
         assert_eq!(scene.chat(), ["is stuck", "is behind"]);
         scene.switch_to("08:07:30", CronJobScope::Marked).await;
         scene.expect("08:08:30", "Healthy").await;
-        assert_eq!(scene.chat(), ["is stuck", "is behind", "recovered"]);
+        assert_eq!(scene.chat(), ["is stuck", "is behind", "missed a run", "recovered"]);
         scene.end().await;
     }
 }
@@ -180,7 +180,7 @@ async fn the_end_of_a_lapse_claims_no_success_for_a_run_that_never_started() {
     scene.switch_to("08:01:30", CronJobScope::None).await;
     scene.release("08:04:40").await;
     scene.until("08:06:30").await;
-    assert_eq!(scene.chat(), ["is stuck", "recovered"]);
+    assert_eq!(scene.chat(), ["is stuck", "missed a run", "recovered"]);
     let started = scene.world.job_names(BATCH.jobs(), "c").await;
     for data in scene.bodies("cloudevents").iter().map(|event| &event["data"]).filter(|it| it["kind"] == "recovered") {
         let job = crate::controller::world::run_of("c", data["scheduledTime"].as_str().unwrap());

@@ -12,6 +12,7 @@ mod floods;
 mod harmless;
 mod identity;
 mod intent;
+mod lapse_messages;
 mod lapses;
 mod late_logs;
 mod logs;
@@ -20,6 +21,7 @@ mod queues;
 mod receivers;
 mod rejections;
 mod rewrites;
+mod stranded;
 
 use std::cell::Cell;
 use std::sync::{Arc, Mutex};

@@ -1,0 +1,71 @@
+//! Remembers the lapses that an observer has seen, so that it can announce them if it stops without a successor.
+//!
+//! That needs no API request, because an uninstall deletes the roles together with the Pods.
+
+use std::sync::Arc;
+
+use crate::controllers::CronJobScope;
+use crate::controllers::cronjob::shared::Shared;
+use crate::model::{Lapse, WallTime};
+use crate::monitor::{Sources, announcements};
+use crate::notify::Alert;
+use crate::plan::CronJobObject;
+use crate::reconcile::HistoryHandle;
+
+#[derive(Clone, Copy)]
+pub(super) struct KnownLapse {
+    since: WallTime,
+    /// Whether the notifier has been given its notification.
+    is_announced: bool,
+}
+
+impl Shared {
+    /// Notes the lapse of a CronJob as its reconcile sees it.
+    pub(super) fn track_lapse(&self, handle: &HistoryHandle<'_, '_>) {
+        if self.options.scope != CronJobScope::None {
+            return;
+        }
+        let (key, history) = (&handle.stored().key, handle.history());
+        let Some(since) = history.scheduling.lapsed.filter(|_| handle.is_followed()) else {
+            self.monitor_io.lapses.remove(key);
+            return;
+        };
+        let notified_at = history.incident().problem.as_ref().map(|problem| problem.notified_at);
+        let awaits_write = announcements(handle).len() < history.reports.unsent.len();
+        let is_announced = notified_at >= Some(since + Lapse::ANNOUNCED_AFTER) && !awaits_write;
+        self.monitor_io.lapses.insert(key.clone(), KnownLapse { since, is_announced });
+    }
+
+    pub(in crate::controllers::cronjob) fn has_lapses(&self) -> bool {
+        !self.monitor_io.lapses.is_empty()
+    }
+
+    /// Passes the lapses that are still pending to the notifier.
+    pub(in crate::controllers::cronjob) fn announce_lapses(&self) {
+        let pending = self.monitor_io.lapses.iter().filter(|lapse| !lapse.is_announced);
+        let mut pending = Vec::from_iter(pending.map(|lapse| (lapse.key().clone(), lapse.since)));
+        pending.sort();
+        for (key, since) in pending {
+            if let Some(cronjob) = self.cronjobs.get(&key) {
+                self.announce_lapse(&cronjob, since);
+            }
+        }
+    }
+
+    fn announce_lapse(&self, cronjob: &CronJobObject, since: WallTime) {
+        let (now, route, notifier) = (self.clock.wall(), self.route(cronjob), &self.options.notifier);
+        let (snapshot, _) = self.snapshot(cronjob.clone(), None);
+        let Some(mut notification) = snapshot.early_lapse_notification(self.as_of(now), since, &route) else { return };
+        if let Some(message) = &mut notification.message {
+            *message += ". The observer is stopping, so no further message may follow";
+        }
+        tracing::warn!(cronjob = %cronjob.key, cause = notification.cause, "stopping while an adoption has lapsed");
+        let notification = Arc::new(notification);
+        notifier.submit(&route, std::slice::from_ref(&notification), Arc::new(|| ()));
+        let alert = Alert { kinds: [notification.kind].into_iter().collect(), since: now, notification };
+        let key = (self.settings.flavor, &cronjob.key);
+        // Its other alerts are left to expire, because their problems are not over.
+        notifier.forget_alerts(key);
+        notifier.set_alerts(&route, key, &[alert], &[]);
+    }
+}
