@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::target::{Target, annotation};
 use crate::api::rfc3339;
+use crate::client::FieldOwners;
 use crate::model::{Environment, Policy, WallTime};
 use crate::plan::{Budget, MAX_REQUESTS, PREFIX, RunRequest, UserTime};
 use crate::query::text;
@@ -87,7 +88,11 @@ pub(crate) async fn backfill(
         ));
     }
     target.warn_of_freeze();
+    let object = target.refresh().await?;
     target.submit(&parameters.value(&format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0)))?).await?;
+    if FieldOwners(&object).is_replaced_on_sync() {
+        target.warn("Argo CD seems to sync it with Replace=true, so the next sync stops the backfill");
+    }
     let runs = match times.len() {
         1 => format!("1 run, {}", time(first)),
         count => format!("{count} runs, {} to {}", time(first), time(last)),

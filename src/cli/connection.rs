@@ -147,9 +147,9 @@ impl Connection {
         Ok(context.map_or_else(|| address.to_owned(), |context| format!("{context} ({address})")))
     }
 
-    /// The connection flags that were given, formatted for a command that a message suggests. A server URL that may
+    /// The connection flags that were given, with their values, for a command that a message suggests. A server URL that may
     /// contain a password is replaced by `URL`.
-    fn kubectl_flags(&self) -> String {
+    fn given_flags(&self) -> Vec<(&'static str, String)> {
         let flags = [
             ("kubeconfig", self.kubeconfig.as_ref().map(|path| path.display().to_string())),
             ("context", self.context.clone()),
@@ -163,13 +163,34 @@ impl Connection {
             ("as", self.impersonate.clone()),
         ];
         let groups = self.as_group.iter().map(|group| ("as-group", Some(group.clone())));
-        flags.into_iter().chain(groups).filter_map(|(name, value)| Some(quoted_flag(name, &value?))).collect()
+        flags.into_iter().chain(groups).filter_map(|(name, value)| Some((name, value?))).collect()
+    }
+
+    fn kubectl_flags(&self) -> String {
+        self.given_flags().iter().map(|(name, value)| quoted_flag(name, value)).collect()
+    }
+
+    fn helm_flags(&self) -> String {
+        let mut flags = String::new();
+        for (name, value) in self.given_flags() {
+            let name = match name {
+                "kubeconfig" => "kubeconfig",
+                "context" => "kube-context",
+                "server" => "kube-apiserver",
+                "as" => "kube-as-user",
+                "as-group" => "kube-as-group",
+                _ => continue,
+            };
+            flags += &quoted_flag(name, &value);
+        }
+        flags
     }
 
     /// Connects to the cluster, and returns the client and the scope that the flags select. Without `write`, the client
     /// is in client-side dry run mode and changes nothing.
     pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, CommandScope)> {
-        let invocation = Invocation { program: program::name(), flags: self.kubectl_flags() };
+        let invocation =
+            Invocation { program: program::name(), flags: self.kubectl_flags(), helm_flags: self.helm_flags() };
         let mut config = self.source().load()?;
         config.auth_info.impersonate = self.impersonate.or(config.auth_info.impersonate);
         config.auth_info.impersonate_groups =

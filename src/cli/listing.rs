@@ -30,7 +30,11 @@ impl Listing {
             streams: kube.clone(),
             kube,
             host: "sandbox".to_owned(),
-            invocation: Invocation { program: "kubectl cron".to_owned(), flags: String::new() },
+            invocation: Invocation {
+                program: "kubectl cron".to_owned(),
+                flags: String::new(),
+                helm_flags: String::new(),
+            },
             timeout: Duration::MAX,
             dry_run: DryRun::None,
             field_manager: FIELD_MANAGER.to_owned(),

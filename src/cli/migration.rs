@@ -16,7 +16,7 @@ use super::values::{parse_key, parse_positive_duration};
 use crate::client::{Client, CommandReporter, CommandScope, DEFAULT_LEASE};
 use crate::clock::Clock;
 use crate::jobs::names::MANAGED_BY_US;
-use crate::migration::{self, Installation, Receivers, ReleaseOptions, UnfinishedJobs};
+use crate::migration::{self, Installation, Receivers, ReleaseOptions, UnfinishedJobs, Workload};
 use crate::model::ObjectKey;
 use crate::notify::NotificationConfig;
 
@@ -90,7 +90,7 @@ pub(super) struct Cluster {
     /// The controller's Lease.
     #[arg(long, value_name = "NAMESPACE/NAME", default_value = DEFAULT_LEASE, value_parser = parse_key)]
     lease: ObjectKey,
-    /// The controller's service account. Default: named like the Lease, without a suffix .NAMESPACE.
+    /// The controller's service account. Default: that of its Pods or, if you may not read them, the Lease's name.
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     service_account: Option<ObjectKey>,
     /// The spec.managedBy that names the installation's Job controller.
@@ -113,7 +113,19 @@ impl Cluster {
         // service account only `NAME`.
         let name = lease.name.strip_suffix(&format!(".{}", lease.namespace)).unwrap_or(&lease.name);
         let service_account = self.service_account.unwrap_or_else(|| ObjectKey::new(lease.namespace.clone(), name));
-        let installation = Installation { lease, service_account, job_controller, clock: Clock::system() };
+        let installation =
+            Installation { lease, service_account, job_controller, clock: Clock::system(), workload: None };
+        Ok((client, scope, installation))
+    }
+
+    /// Like [`Self::connect`], and looks up the installation's Pods and their service account.
+    async fn inspect(self, change: Option<&Change>) -> anyhow::Result<(Client, CommandScope, Installation)> {
+        let is_account_given = self.service_account.is_some();
+        let (client, scope, mut installation) = self.connect(change).await?;
+        installation.workload = Workload::find(&client, &installation).await;
+        if !is_account_given && let Some(name) = installation.workload.as_ref().and_then(Workload::service_account) {
+            installation.service_account.name = name.into();
+        }
         Ok((client, scope, installation))
     }
 }
@@ -128,7 +140,7 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
             }
         }
         MigrationCommand::Adopt { output: None, force, change, cluster } => {
-            let (client, scope, installation) = cluster.connect(Some(&change)).await?;
+            let (client, scope, installation) = cluster.inspect(Some(&change)).await?;
             let required = (!force).then_some(&installation);
             migration::adopt(&client, &scope, &change.targets.selection(), required, report).await?;
         }
@@ -144,7 +156,8 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
         }
         MigrationCommand::Doctor { before_uninstall, config, cluster } => {
             let given = config.as_deref().map(config::notifications).transpose()?;
-            let (client, scope, installation) = cluster.connect(None).await?;
+            let (client, scope, installation) =
+                if before_uninstall { cluster.connect(None).await? } else { cluster.inspect(None).await? };
             if before_uninstall {
                 migration::check_uninstall(&client, &scope, &installation, report).await?;
             } else {
@@ -177,9 +190,11 @@ async fn receivers(
     let Some(text) = migration::leader_config(client, installation).await? else { return Ok(Receivers::default()) };
     let running = config::notifications_in(Path::new(config::IN_POD), text.as_bytes())?;
     if !running.receivers.is_empty() {
+        let pod = installation.workload.as_ref().and_then(Workload::pod_name).unwrap_or("POD");
+        let exec = client.invocation.kubectl(&format!("exec {pod} -n {}", installation.service_account.namespace));
         let (count, path) = (running.receivers.len(), config::IN_POD);
         report.info(format!(
-            "receivers: {count}; to check their files, run `/cronjob-controller config validate {path}` in a Pod"
+            "receivers: {count}; to check their files, run `{exec} -- /cronjob-controller config validate {path}`"
         ));
     }
     Ok(Receivers::of(&running))

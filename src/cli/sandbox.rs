@@ -270,6 +270,7 @@ async fn bind_dashboard(
         invocation: Invocation {
             program: program::name(),
             flags: quoted_flag("kubeconfig", &kubeconfig.to_string_lossy()),
+            helm_flags: quoted_flag("kubeconfig", &kubeconfig.to_string_lossy()),
         },
         timeout: Duration::from_secs(30),
         dry_run: DryRun::Client,

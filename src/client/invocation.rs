@@ -11,12 +11,19 @@ pub(crate) struct Invocation {
     /// The connection flags, each with a leading space, that a command needs to reach the same cluster as the same
     /// user.
     pub(crate) flags: String,
+    /// Those of them that Helm has, under its names.
+    pub(crate) helm_flags: String,
 }
 
 impl Invocation {
     /// The command line that runs this program with `arguments`.
     pub(crate) fn own(&self, arguments: &str) -> String {
         format!("{} {arguments}{}", self.program, self.flags)
+    }
+
+    /// The command line that runs Helm with `arguments`.
+    pub(crate) fn helm(&self, arguments: &str) -> String {
+        format!("helm {arguments}{}", self.helm_flags)
     }
 
     /// The command line that runs kubectl with `arguments`.

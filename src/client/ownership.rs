@@ -13,12 +13,17 @@ use serde_json::{Value, json};
 
 use super::{Client, DryRun, MERGE_PATCH};
 use crate::model::{DEADLINE_ANNOTATION, MANAGED_LABEL, PREVIOUS_MANAGERS_ANNOTATION};
+use crate::plan::PREFIX;
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 /// The field manager of Helm without server-side apply. Helm restores the fields that its chart sets.
 const HELM: &str = "helm";
 /// The field manager of the typed resources of Terraform's Kubernetes provider, which restore the whole object.
 const TERRAFORM: &str = "HashiCorp";
+/// The annotation by which Argo CD recognizes its objects.
+const ARGO_CD_TRACKING: FieldPath = FieldPath(&["metadata", "annotations", "argocd.argoproj.io/tracking-id"]);
+/// The field manager of Flux's Kustomizations.
+const FLUX: &str = "kustomize-controller";
 
 /// The path of a field in a CronJob, such as `["spec", "suspend"]`.
 #[derive(Clone, Copy, Debug)]
@@ -62,6 +67,8 @@ pub(crate) enum ConflictingOwner {
     Terraform,
     /// Client-side `kubectl apply`, whose `last-applied-configuration` annotation has another value for the field.
     LastApplied,
+    /// Argo CD with `Replace=true`, which drops whatever the manifest lacks.
+    Replacer,
     /// The `Kind/name` of the owner reference that controls the CronJob.
     Operator(String),
 }
@@ -79,6 +86,7 @@ impl ConflictingOwner {
             Self::LastApplied => {
                 format!("the last applied manifest has another {field}, so the next kubectl apply or sync {effect}")
             }
+            Self::Replacer => format!("Argo CD seems to sync it with Replace=true, so the next sync {effect}"),
             Self::Operator(owner) => format!("its owner {owner} may restore {field}, which {effect}"),
         }
     }
@@ -109,12 +117,57 @@ impl FieldOwners<'_> {
         if applied.is_some_and(|applied| ![&Value::Null, value].contains(&field.of(&applied))) {
             conflicting_owners.push(ConflictingOwner::LastApplied);
         }
+        if self.is_reverted_by_replace(field, value) {
+            conflicting_owners.push(ConflictingOwner::Replacer);
+        }
         let mut references = metadata["ownerReferences"].as_array().into_iter().flatten();
         if let Some(owner) = references.find(|owner| owner["controller"] == true) {
             let [kind, name] = ["kind", "name"].map(|key| owner[key].as_str().unwrap_or_default());
             conflicting_owners.push(ConflictingOwner::Operator(format!("{kind}/{name}")));
         }
         conflicting_owners
+    }
+
+    pub(crate) fn is_synced_by_argo_cd(&self) -> bool {
+        ARGO_CD_TRACKING.of(self.0).is_string()
+    }
+
+    /// Whether Argo CD replaces the whole object. Each of its other ways to sync leaves a trace of an apply.
+    pub(crate) fn is_replaced_on_sync(&self) -> bool {
+        self.is_synced_by_argo_cd() && self.0["metadata"]["annotations"][LAST_APPLIED].is_null() && !self.has_applier()
+    }
+
+    fn is_reverted_by_replace(&self, field: FieldPath, value: &Value) -> bool {
+        if !self.is_replaced_on_sync() {
+            return false;
+        }
+        let is_in_manifest = self.entries().any(|entry| ARGO_CD_TRACKING.is_in(entry) && field.is_in(entry));
+        let is_default = matches!(value, Value::Null | Value::Bool(false));
+        if is_in_manifest { field.of(self.0) != value } else { !is_default }
+    }
+
+    /// Our labels and annotations that kubectl has set on an object of Flux, which removes them at its next apply.
+    pub(crate) fn removed_by_flux(&self) -> Vec<&str> {
+        let Some(flux) = self.entries().find(|entry| is_applier(entry) && manager(entry) == FLUX) else {
+            return Vec::new();
+        };
+        let mut removed = Vec::new();
+        for map in ["labels", "annotations"] {
+            let keys = self.0["metadata"][map].as_object().into_iter().flat_map(|map| map.keys());
+            for key in keys.filter(|key| key.starts_with(PREFIX)) {
+                let owns =
+                    |entry: &Value| entry["fieldsV1"]["f:metadata"][format!("f:{map}")][format!("f:{key}")].is_object();
+                if !owns(flux) && self.entries().any(|entry| manager(entry).starts_with("kubectl") && owns(entry)) {
+                    removed.push(key.as_str());
+                }
+            }
+        }
+        removed
+    }
+
+    /// Whether `field` would stay if a manifest that is applied on the server no longer had it.
+    pub(crate) fn outlasts_apply(&self, field: FieldPath) -> bool {
+        self.has_applier() && self.entries().any(|entry| !is_applier(entry) && field.is_in(entry))
     }
 
     /// Whether any field manager uses server-side apply.

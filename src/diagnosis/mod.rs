@@ -129,7 +129,8 @@ impl UnsuccessfulJob<'_> {
                 Some(found.unwrap_or_else(|| self.deadline_exceeded()).with_job_reason(reason))
             }
             (JobState::Failed, Some((reason, message))) => {
-                let found = real_failure.or_else(|| self.obstacle(DeletedPods::Include)).or(any_failure);
+                let deletion = if self.was_failed_by_client(reason) { None } else { any_failure };
+                let found = real_failure.or_else(|| self.obstacle(DeletedPods::Include)).or(deletion);
                 Some(found.unwrap_or_else(|| self.own_reason(message)).with_job_reason(reason))
             }
             (JobState::Aborted, Some((_, message))) => {
@@ -146,6 +147,21 @@ impl UnsuccessfulJob<'_> {
                 if is_effect { any_failure } else { Some(obstacle) }
             }
         }
+    }
+
+    /// Whether another client has failed a `batch/v1` Job for a reason of its own, as Argo CD's Terminate action does.
+    /// The Job controller then deletes the Pods.
+    fn was_failed_by_client(&self, reason: &str) -> bool {
+        // A condition without a reason has its type here, and a Volcano Job has no start time.
+        const USUAL: [&str; 6] = [
+            "BackoffLimitExceeded",
+            "PodFailurePolicy",
+            "MaxFailedIndexesExceeded",
+            "FailedIndexes",
+            "Failed",
+            "FailureTarget",
+        ];
+        self.job.start_time.is_some() && !USUAL.contains(&reason)
     }
 
     /// The `message` of the Job's own condition, for when no Pod shows a cause.

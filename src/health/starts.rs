@@ -58,7 +58,8 @@ impl Facts<'_> {
             ),
             Lapse::StrandedJob => return None,
         };
-        let lapse = LapseReport::new(kind, self.history().scheduling.lapsed.unwrap_or(self.now));
+        let since = self.history().scheduling.lapsed.unwrap_or(self.now);
+        let lapse = LapseReport { kind, since, repair: kind.repair().to_owned() };
         Some(HealthReason { cause: Some(cause.to_owned()), lapse: Some(lapse), ..self.general(health, message) })
     }
 

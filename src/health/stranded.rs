@@ -36,10 +36,8 @@ impl Facts<'_> {
                 continue;
             }
 
-            let mut lapse = LapseReport::new(Lapse::StrandedJob, work.since);
-            if manager != JOB_CONTROLLER_NAME {
-                lapse.repair += &format!(" --job-controller-name={}", shlex::try_quote(manager).unwrap_or_default());
-            }
+            let lapse =
+                LapseReport { kind: Lapse::StrandedJob, since: work.since, repair: Lapse::repair_of_job(manager) };
             let mut message = format!(
                 "{}, but that controller has not {} for five minutes or more. Start it again, or hand the Job back",
                 text::needs_job_controller(format!("Job {}", job.key.name), manager),

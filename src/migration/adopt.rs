@@ -12,13 +12,13 @@ use futures::{StreamExt, stream};
 use serde_json::Value;
 
 use super::creators::{AdmissionFinding, compare_creators};
-use super::installation::{CALENDAR_RULE, Rule, UPGRADE, missing_permissions};
+use super::installation::{CALENDAR_RULE, Rule, missing_permissions};
 use super::owners::warn_of_conflicting_owners;
 use super::{
     CONCURRENCY, Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection,
 };
 use crate::api::wire;
-use crate::client::{Leader, Marks, read_calendars};
+use crate::client::{FieldOwners, FieldPath, Leader, Marks, read_calendars};
 use crate::model::{Adoption, ObjectKey};
 use crate::plan::{Calendar, PolicyProblem};
 
@@ -36,12 +36,16 @@ pub(crate) async fn adopt(
         match installation.leader(client).await {
             Ok(Leader::Observer { .. }) => bail!(
                 "the holder of the Lease {} only observes (--cronjob-controller=none), so adopted CronJobs would not \
-                 run; {UPGRADE}, or pass --force",
-                installation.lease
+                 run; pass --force, or {}",
+                installation.lease,
+                installation.upgrade_advice(client)
             ),
-            // A dry run may precede the installation.
-            _ if client.dry_run != DryRun::None => {}
             Ok(Leader::Elected(_)) => {}
+            // A dry run may precede the installation.
+            Ok(_) if client.dry_run != DryRun::None => report.warning(format!(
+                "no controller holds the Lease {}, and adopted CronJobs do not run until one does",
+                installation.lease
+            )),
             Ok(_) => bail!(
                 "no controller holds the Lease {}, so adopted CronJobs would not run; install the controller, name \
                  its Lease with --lease, or pass --force",
@@ -64,7 +68,16 @@ pub(crate) async fn adopt(
                 let policies = entry.policy_keys().map(|keys| format!("; now in effect: {keys}")).unwrap_or_default();
                 report.info(format!("[{count}/{total}] {entry} adopted{}{policies}", client.suffix()));
             }
-            Ok(false) => report.info(format!("[{count}/{total}] {entry} unchanged")),
+            Ok(false) => {
+                report.info(format!("[{count}/{total}] {entry} unchanged"));
+                if FieldOwners(&entry.json()).outlasts_apply(FieldPath::LABEL) {
+                    let release = client.invocation.own(&format!("release {}", entry.arguments()));
+                    report.warning(format!(
+                        "{entry} was adopted by a command, so it stays adopted if you remove the fields from its \
+                         manifest. Then also run `{release}`"
+                    ));
+                }
+            }
             Err(error) => report.error(format!("{entry}: {error:#}")),
         }
     }
@@ -75,11 +88,12 @@ pub(crate) async fn adopt(
 /// permission or because an annotation or calendar is invalid.
 async fn runnable(
     client: &Client,
-    Installation { service_account: account, .. }: &Installation,
+    installation: &Installation,
     entries: Vec<CronJobRecord>,
     report: &dyn CommandReporter,
 ) -> Vec<CronJobRecord> {
     let calendars = read_calendars(client, &entries, report).await;
+    let account = installation.describe_account(client).await;
     let (mut reviews, mut runnable) = (BTreeMap::new(), Vec::new());
     for entry in entries {
         let namespace = &entry.key.namespace;
@@ -87,14 +101,12 @@ async fn runnable(
         rules.extend(entry.calendar().map(|_| CALENDAR_RULE));
         let review = (namespace.clone(), rules);
         if !reviews.contains_key(&review) {
-            let missing = missing_permissions(client, account, Some(namespace), &review.1).await;
+            let missing = missing_permissions(client, &installation.service_account, Some(namespace), &review.1).await;
             let warn = |failure| report.warning(format!("cannot check the permissions in {namespace}: {failure}"));
             reviews.insert(review.clone(), missing.map_err(warn).unwrap_or_default().join(", "));
         }
         let missing = reviews.get(&review).filter(|missing| !missing.is_empty());
-        let denied = missing.map(|permissions| {
-            format!("service account {account} (see --service-account) may not {permissions} there")
-        });
+        let denied = missing.map(|permissions| format!("{account} may not {permissions} there"));
         let obstacle = denied.or_else(|| policy_errors(&entry, &calendars).next().map(ToString::to_string));
         match obstacle {
             Some(why) => report.error(format!("{entry} would not run: {why}. To adopt it anyway, pass --force")),

@@ -10,20 +10,22 @@ use chrono::TimeDelta;
 use super::adopt::policy_errors;
 use super::bursts::check_bursts;
 use super::creators::{AdmissionFinding, compare_creators};
-use super::installation::{UPGRADE, user_name};
+use super::installation::user_name;
 use super::jobs::JobEntry;
 use super::logs::check_logs;
 use super::owners::warn_of_conflicting_owners;
 use super::permissions::NeededPermissions;
-use super::receivers::{Receivers, check_heartbeat, check_receivers, check_rejected_notifications};
+use super::receivers::{Receivers, check_deliveries, check_heartbeat, check_receivers};
 use super::rejections::check_rejections;
+use super::watchdog::check_watchdog;
 use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection};
 use crate::api::rfc3339;
 use crate::client::{Controller, Leader, read_calendars};
 use crate::controllers::managed_by;
 use crate::model::{Adoption, Lapse, OBSERVED_LABEL, RUN_FINALIZER, StoredHistory, WallTime};
 use crate::plan::CronJobObject;
-use crate::query::{CronJobSnapshot, NamespaceSnapshot};
+use crate::query::{CronJobSnapshot, NamespaceSnapshot, text};
+use crate::reconcile::finalizer::owner_of;
 use crate::reconcile::unrecorded::unlisted_job_warning;
 use crate::schedule::Zone;
 
@@ -52,7 +54,8 @@ pub(crate) async fn check_installation(
         Ok(Leader::Elected(holder)) => report.info(format!("leader: {holder}")),
         Ok(Leader::Observer { holder, .. }) => {
             report.info(format!("leader: {holder}"));
-            report.info(format!("mode: only observes (--cronjob-controller=none); to adopt CronJobs, {UPGRADE}"));
+            let upgrade = installation.upgrade_advice(client);
+            report.info(format!("mode: only observes (--cronjob-controller=none); to adopt CronJobs, {upgrade}"));
         }
         Ok(absent) => {
             let since =
@@ -68,10 +71,10 @@ pub(crate) async fn check_installation(
     let only_observes = matches!(leader, Ok(Leader::Observer { .. }));
     if !is_missing {
         let needs = NeededPermissions::of(scope, installation, &cronjobs, &jobs, only_observes);
-        needs.check(client, scope, account, report).await;
+        needs.check(client, scope, installation, report).await;
     }
     check_receivers(&cronjobs, receivers, report);
-    check_rejected_notifications(client, scope, report).await;
+    check_deliveries(client, scope, report).await;
     check_logs(&cronjobs, report);
     check_bursts(&cronjobs, &jobs, read_at, report);
     check_active_lists(&cronjobs, &jobs, read_at, report);
@@ -84,6 +87,7 @@ pub(crate) async fn check_installation(
         return Ok(());
     }
     check_marks(client, &cronjobs, report);
+    check_watchdog(client, installation, report).await;
     check_heartbeat(&cronjobs, receivers, report);
     let calendars = read_calendars(client, &cronjobs, report).await;
     for calendar in calendars.values() {
@@ -292,9 +296,17 @@ async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controlle
             report_finalizer(client, entry, &format!("`{release}` removes it"), report).await;
         }
         if entry.depends_on(job_controller) {
-            let release = format!("release --all -n {} --hand-back-jobs --without-policies", entry.job.key.namespace);
-            let release = client.invocation.own(&release);
-            report.error(format!("{entry} is unfinished and only {job_controller} can run it; see `{release}`"));
+            let namespace = &entry.job.key.namespace;
+            let repair = match owner_of(&entry.job) {
+                Some(owner) => client.invocation.own(&format!(
+                    "{} {} -n {namespace}",
+                    Lapse::repair_of_job(job_controller),
+                    owner.name
+                )),
+                // Only the Jobs of CronJobs can be handed back.
+                None => client.invocation.kubectl(&format!("delete job {} -n {namespace}", entry.job.key.name)),
+            };
+            report.error(format!("{}; see `{repair}`", text::needs_job_controller(entry, job_controller)));
         }
     }
 }

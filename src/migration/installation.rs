@@ -4,19 +4,22 @@
 use k8s_openapi::api::core::v1::ServiceAccount;
 use serde_json::json;
 
+use super::Workload;
 use crate::api::wire;
 use crate::client::{Client, Leader, collection, read_leader};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Flavor, ObjectKey};
 use crate::util::percent;
 
-/// The installed controller that a command works with, as named by the command's flags.
+/// The installed controller that a command works with.
 pub(crate) struct Installation {
     pub(crate) lease: ObjectKey,
     pub(crate) service_account: ObjectKey,
     /// The `spec.managedBy` of its Job controller.
     pub(crate) job_controller: String,
     pub(crate) clock: Clock,
+    /// `None` if it was not looked up, or not found.
+    pub(crate) workload: Option<Workload>,
 }
 
 impl Installation {
@@ -30,10 +33,26 @@ impl Installation {
         let path = format!("{}/{}", collection::<ServiceAccount>(Some(namespace)), percent::encode(name));
         matches!(client.find(&path).await, Ok(None))
     }
-}
 
-/// The advice for turning an installation that only observes CronJobs into one that runs them.
-pub(super) const UPGRADE: &str = "upgrade to install-managed.yaml or the chart's values-managed.yaml";
+    /// Names the service account for a message about its permissions.
+    pub(super) async fn describe_account(&self, client: &Client) -> String {
+        let remark = if self.lacks_account(client).await { "which does not exist; " } else { "" };
+        format!("service account {} ({remark}see --service-account)", self.service_account)
+    }
+
+    /// How to turn an installation that only observes CronJobs into one that runs them, and keep its other settings.
+    pub(super) fn upgrade_advice(&self, client: &Client) -> String {
+        let release = self.workload.as_ref().and_then(Workload::release).unwrap_or("cronjob-controller");
+        let helm = client.invocation.helm(&format!(
+            "upgrade {release} deploy/helm/cronjob-controller -n {} --reset-then-reuse-values \
+             --set cronJobs=marked,rbac.jobs=true",
+            self.service_account.namespace
+        ));
+        format!(
+            "run `{helm}` and add both values to your values file. With kustomize, base your overlay on overlays/managed"
+        )
+    }
+}
 
 /// The user name that a service account authenticates as.
 pub(super) fn user_name(account: &ObjectKey) -> String {

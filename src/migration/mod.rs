@@ -27,12 +27,15 @@ mod record;
 mod rejections;
 mod release;
 mod waiters;
+mod watchdog;
+mod workload;
 
 pub(crate) use adopt::{adopt, adoption_patches};
 pub(crate) use doctor::{check_installation, check_uninstall};
 pub(crate) use installation::Installation;
 pub(crate) use receivers::{Receivers, leader_config};
 pub(crate) use release::{ReleaseOptions, UnfinishedJobs, release};
+pub(crate) use workload::Workload;
 
 use crate::client::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Purpose, Selection};
 

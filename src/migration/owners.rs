@@ -4,11 +4,15 @@
 //! The marks are the label `cronjob-controller.dev/managed=true`, `spec.startingDeadlineSeconds: 0`, and an annotation
 //! that keeps the real deadline.
 
+use std::collections::BTreeSet;
+
 use futures::{StreamExt, stream};
+use serde_json::Value;
 
 use super::{CONCURRENCY, Client, CommandReporter, CronJobRecord};
 use crate::client::{ConflictingOwner, FieldOwners, FieldPath, Marks, is_readopted};
 use crate::plan::PREFIX;
+use crate::util::percent;
 
 /// Warns about each client that would revert the adoption of one of `entries`.
 pub(super) async fn warn_of_conflicting_owners(
@@ -16,8 +20,46 @@ pub(super) async fn warn_of_conflicting_owners(
     entries: impl IntoIterator<Item = &CronJobRecord>,
     report: &dyn CommandReporter,
 ) {
-    let warnings = stream::iter(entries).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
-    warnings.concat().await.into_iter().for_each(|warning| report.warning(warning));
+    let entries = Vec::from_iter(entries);
+    let namespaces = BTreeSet::from_iter(entries.iter().map(|entry| &*entry.key.namespace));
+    let of_namespaces = stream::iter(namespaces).map(|name| namespace_warning(client, name)).buffered(CONCURRENCY);
+    let of_cronjobs = stream::iter(&entries).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
+    let mut warnings: Vec<String> = of_namespaces.filter_map(std::future::ready).collect().await;
+    warnings.extend(of_cronjobs.concat().await);
+    warnings.extend(entries.iter().filter_map(|entry| flux_warning(&entry.to_string(), &entry.json())));
+    warnings.into_iter().for_each(|warning| report.warning(warning));
+    advise_on_compare_options(client, &entries, report).await;
+}
+
+/// Names the option that Argo CD needs where an admission policy moves a deadline from the manifest into the
+/// annotation. The Application is not read, so this is no warning.
+async fn advise_on_compare_options(client: &Client, entries: &[&CronJobRecord], report: &dyn CommandReporter) {
+    let mut tried_namespaces = BTreeSet::new();
+    for entry in entries {
+        let has_deadline = matches!(entry.marks().deadline_s(), Ok(Some(_)));
+        if has_deadline
+            && FieldOwners(&entry.json()).is_synced_by_argo_cd()
+            && tried_namespaces.insert(&entry.key.namespace)
+            && is_readopted(client, &entry.path()).await
+        {
+            return report.info(format!(
+                "Argo CD: an admission policy moves the deadline of CronJobs such as {entry}. Their Applications stay \
+                 OutOfSync without the annotation argocd.argoproj.io/compare-options: \
+                 ServerSideDiff=true,IncludeMutationWebhook=true"
+            ));
+        }
+    }
+}
+
+/// The permission to read the namespace is optional.
+async fn namespace_warning(client: &Client, name: &str) -> Option<String> {
+    let namespace = client.get(&format!("/api/v1/namespaces/{}", percent::encode(name))).await.ok()?;
+    flux_warning(&format!("namespace {name}"), &namespace)
+}
+
+fn flux_warning(name: &str, object: &Value) -> Option<String> {
+    let keys = FieldOwners(object).removed_by_flux().join(", ");
+    (!keys.is_empty()).then(|| format!("{name}: Flux removes what kubectl has set, so put this into Git: {keys}"))
 }
 
 impl CronJobRecord {
@@ -47,14 +89,13 @@ impl CronJobRecord {
         let object = self.json();
         let is_adopter =
             |owner: &ConflictingOwner| !matches!(owner, ConflictingOwner::Terraform | ConflictingOwner::Operator(_));
-        let conflicting_owners = FieldOwners(&object)
-            .conflicting_owners(FieldPath::LABEL, &serde_json::Value::Null)
-            .into_iter()
-            .filter(is_adopter);
+        let conflicting_owners =
+            FieldOwners(&object).conflicting_owners(FieldPath::LABEL, &Value::Null).into_iter().filter(is_adopter);
         let warning = |owner: ConflictingOwner| {
             let manifest = match owner {
                 ConflictingOwner::Applier(manager) => format!("the manifest that {manager} applies"),
                 ConflictingOwner::Helm => "its chart".to_owned(),
+                ConflictingOwner::Replacer => "its manifest in Git".to_owned(),
                 _ => "the last applied manifest".to_owned(),
             };
             format!(

@@ -9,7 +9,7 @@ use super::installation::{
 };
 use super::jobs::JobEntry;
 use super::{Client, CommandReporter, CommandScope, CronJobRecord, Installation};
-use crate::model::{Flavor, ObjectKey};
+use crate::model::Flavor;
 
 /// The RBAC permissions that an installation needs for the CronJobs and Jobs in a scope.
 pub(super) struct NeededPermissions {
@@ -52,15 +52,17 @@ impl NeededPermissions {
         &self,
         client: &Client,
         scope: &CommandScope,
-        account: &ObjectKey,
+        installation: &Installation,
         report: &dyn CommandReporter,
     ) {
+        let account = &installation.service_account;
         for namespace in scope.namespaces.iter().map(Option::as_deref) {
             let location = namespace.map_or_else(|| "all namespaces".to_owned(), |name| format!("namespace {name}"));
             match missing_permissions(client, account, namespace, &self.required).await {
                 Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {location}")),
                 Ok(missing) => report.error(format!(
-                    "service account {account} (see --service-account) lacks in {location}: {}",
+                    "{} lacks in {location}: {}",
+                    installation.describe_account(client).await,
                     missing.join(", ")
                 )),
                 Err(failure) => {

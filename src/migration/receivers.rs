@@ -1,25 +1,24 @@
 //! The checks of `doctor` about notifications: whether the receivers in the running controller's configuration fit
-//! those that the CronJobs name, whether one of them rejects notifications, and whether there is a heartbeat.
+//! those that the CronJobs name, whether notifications reach them, and whether there is a heartbeat.
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context, bail, ensure};
-use k8s_openapi::api::core::v1::{Event, Pod};
+use anyhow::ensure;
+use k8s_openapi::api::core::v1::Event;
 use kube::api::ListParams;
 use serde_json::Value;
 
-use super::{Client, CommandReporter, CommandScope, CronJobRecord, Installation};
-use crate::client::{Leader, collection};
-use crate::model::{Adoption, REJECTED_REASON};
+use super::{Client, CommandReporter, CommandScope, CronJobRecord, Installation, Workload};
+use crate::client::collection;
+use crate::model::{Adoption, FAILING_REASON, REJECTED_REASON};
 use crate::notify::{Directory, NotificationConfig};
 use crate::plan::PREFIX;
-use crate::util::percent;
 
 /// The chart keeps the configuration file in this annotation of the Pods.
 const CONFIG_ANNOTATION: &str = "cronjob-controller.dev/config";
 
-/// How many rejections are reported.
-const MAX_REJECTIONS: usize = 10;
+/// How many events of one reason are reported.
+const MAX_FAULTS: usize = 10;
 
 /// What `doctor` needs of the controller's configuration.
 #[derive(Default)]
@@ -37,19 +36,12 @@ impl Receivers {
 /// Reads the leader's configuration file from an annotation of its Pod. Returns `None` if the leader runs without a
 /// file, and fails if it may have one that is not in the annotation.
 pub(crate) async fn leader_config(client: &Client, installation: &Installation) -> anyhow::Result<Option<String>> {
-    let (Leader::Elected(holder) | Leader::Observer { holder, .. }) = installation.leader(client).await? else {
-        bail!("there is no leader");
-    };
-    // The Lease's `holderIdentity` starts with the host name, which is the Pod's name.
-    let name = holder.split('_').next().unwrap_or_default();
-    let path =
-        format!("{}/{}", collection::<Pod>(Some(&installation.service_account.namespace)), percent::encode(name));
-    let pod = client.find(&path).await?.with_context(|| format!("the leader's Pod {name} was not found"))?;
-    if let Some(text) = pod["metadata"]["annotations"][CONFIG_ANNOTATION].as_str() {
+    let pod = Workload::of_leader(client, installation).await?;
+    if let Some(text) = pod.annotation(CONFIG_ANNOTATION) {
         return Ok(Some(text.to_owned()));
     }
-    let mut containers = items(&pod["spec"]["containers"]);
-    ensure!(!containers.any(may_have_config), "the configuration file of Pod {name} is not in its annotations");
+    let name = pod.pod_name().unwrap_or_default();
+    ensure!(!pod.containers().any(may_have_config), "the configuration file of Pod {name} is not in its annotations");
     Ok(None)
 }
 
@@ -108,18 +100,21 @@ pub(super) fn check_heartbeat(
     }
 }
 
-/// Warns of the receivers that have rejected notifications. The leader repeats its event until a receiver accepts one.
-pub(super) async fn check_rejected_notifications(client: &Client, scope: &CommandScope, report: &dyn CommandReporter) {
-    let selectors = ListParams::default().fields(&format!("involvedObject.kind=CronJob,reason={REJECTED_REASON}"));
-    let mut messages = BTreeSet::new();
-    for namespace in &scope.namespaces {
-        let visit = |text: &str| {
-            let event: Option<Event> = serde_json::from_str(text).ok();
-            messages.extend(event.and_then(|event| event.message));
-        };
-        if let Err(failure) = client.list_text(&collection::<Event>(namespace.as_deref()), &selectors, visit).await {
-            return report.warning(format!("cannot check whether a receiver rejects notifications: {failure}"));
+/// Warns of the receivers that notifications do not reach. The leader repeats its event until a receiver accepts one.
+pub(super) async fn check_deliveries(client: &Client, scope: &CommandScope, report: &dyn CommandReporter) {
+    for reason in [REJECTED_REASON, FAILING_REASON] {
+        let selectors = ListParams::default().fields(&format!("involvedObject.kind=CronJob,reason={reason}"));
+        let mut messages = BTreeSet::new();
+        for namespace in &scope.namespaces {
+            let visit = |text: &str| {
+                let event: Option<Event> = serde_json::from_str(text).ok();
+                messages.extend(event.and_then(|event| event.message));
+            };
+            let path = collection::<Event>(namespace.as_deref());
+            if let Err(failure) = client.list_text(&path, &selectors, visit).await {
+                return report.warning(format!("cannot check whether notifications reach the receivers: {failure}"));
+            }
         }
+        messages.into_iter().take(MAX_FAULTS).for_each(|message| report.warning(message));
     }
-    messages.into_iter().take(MAX_REJECTIONS).for_each(|message| report.warning(message));
 }

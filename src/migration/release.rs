@@ -25,6 +25,7 @@ use super::{
 use crate::api::{status_patch, wire};
 use crate::client::{FieldPath, Marks};
 use crate::model::{Adoption, MANAGED_LABEL, Uid};
+use crate::query::text;
 use crate::reconcile::finalizer::owner_of;
 
 /// Time for a running controller to see the change and finish its requests. It is also the polling interval of
@@ -338,7 +339,7 @@ impl Release<'_> {
         let is_down =
             !jobs.is_empty() && self.installation.leader(self.client).await.is_ok_and(|leader| !leader.is_elected());
         for job in jobs {
-            let problem = format!("{job} is unfinished and only {manager} can run it");
+            let problem = text::needs_job_controller(&job, manager);
             if is_down {
                 let lease = &self.installation.lease;
                 let last = if owner_of(&job.job).is_some() { "pass --hand-back-jobs" } else { "delete the Job" };

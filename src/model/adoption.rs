@@ -84,6 +84,15 @@ impl Lapse {
             Self::LostLabel | Self::RestoredDeadline => "adopt",
         }
     }
+
+    /// The repair of a stranded Job whose `spec.managedBy` is `manager`.
+    pub(crate) fn repair_of_job(manager: &str) -> String {
+        let repair = Self::StrandedJob.repair();
+        if manager == JOB_CONTROLLER_NAME {
+            return repair.to_owned();
+        }
+        format!("{repair} --job-controller-name={}", shlex::try_quote(manager).unwrap_or_default())
+    }
 }
 
 /// A lapse as it is reported.
@@ -93,10 +102,4 @@ pub(crate) struct LapseReport {
     pub(crate) since: WallTime,
     /// [`Lapse::repair`], with any flag that this case needs.
     pub(crate) repair: String,
-}
-
-impl LapseReport {
-    pub(crate) fn new(kind: Lapse, since: WallTime) -> Self {
-        Self { kind, since, repair: kind.repair().to_owned() }
-    }
 }

@@ -49,6 +49,9 @@ impl WatchHandler {
                 let edit = old.and_then(|old| {
                     if is_leader() {
                         reporter.report_events(&new, &on_cronjob_updated(*settings, &old, &new, clock.wall()).events);
+                        if self.shared.role(&old) == Role::Runs {
+                            reporter.report_erased_requests(&old, &new);
+                        }
                     }
                     Edit::between(&old, &new, settings.local_zone, clock.wall()).map(Box::new)
                 });

@@ -6,8 +6,10 @@ use crate::api::{rfc3339, wire};
 use crate::controllers::object_recorder::ObjectRecorder;
 use crate::controllers::{CronJobScope, Deps, Registration};
 use crate::model::{
-    CronJob, CronJobGauges, EventContent, EventType, Flavor, Job, JobResult, ObjectKey, RunRecord, Uid, job_name,
+    CronJob, CronJobGauges, EventContent, EventType, Flavor, Job, JobResult, ObjectKey, RunRecord, StoredHistory, Uid,
+    job_name,
 };
+use crate::plan::{CronJobObject, PREFIX};
 use crate::reconcile::{Call, Outcome, Retry};
 use crate::schedule::{COUNTED, MissedCount};
 use crate::telemetry::{Breach, CronMetrics, RunMetrics};
@@ -103,6 +105,22 @@ impl Reporter {
         for event in events {
             let version = cronjob.resource_version.clone();
             self.recorder.record(&cronjob.key, cronjob.uid.clone(), version, event.clone());
+        }
+    }
+
+    /// Warns of each open run request that an update has removed together with the history. A user who cancels a
+    /// request removes only its annotation.
+    pub(super) fn report_erased_requests(&self, old: &CronJobObject, new: &CronJobObject) {
+        if old.uid != new.uid || old.history == StoredHistory::Missing || new.history != StoredHistory::Missing {
+            return;
+        }
+        for request in old.open_requests().filter(|open| new.policy().requests.iter().all(|kept| kept.id != open.id)) {
+            let message = format!(
+                "{PREFIX}run.{} starts no further run: another client has replaced the CronJob, and erased that annotation",
+                request.id
+            );
+            let (event_type, reason) = (EventType::Warning, "RequestErased");
+            self.report_events(new, &[EventContent { event_type, reason, message, due_minutes: None }]);
         }
     }
 

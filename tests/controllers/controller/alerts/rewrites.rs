@@ -176,3 +176,21 @@ async fn an_operators_cronjob_keeps_a_history_until_the_owner_removes_it() {
     assert_eq!(BATCH.history(&scene.world), Value::Null);
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_that_vanishes_with_the_history_is_reported_and_a_cancelled_one_is_not() {
+    for (removed, warnings) in [(&["run.fill", "history"][..], 1), (&["run.fill"], 0)] {
+        let cronjob = BATCH.cronjob("0 1 * * *", "1m", json!({"concurrencyPolicy": "Forbid"}));
+        let range = "2026-02-10T01:00:00Z..2026-02-19T01:00:00Z";
+        let scene = Scene::new(Mode::Adopted, BATCH, annotated(cronjob, "run.fill", range)).await;
+        scene.until("08:01:00").await;
+        let annotations = removed.iter().map(|key| (format!("cronjob-controller.dev/{key}"), Value::Null));
+        BATCH.annotate(&scene.world, annotations.collect()).await;
+        scene.until("08:10:00").await;
+        // A later replacement has nothing more to erase.
+        BATCH.annotate(&scene.world, json!({"cronjob-controller.dev/history": null})).await;
+        scene.until("08:20:00").await;
+        assert_eq!((scene.world.created("batch"), scene.world.times_said("c", "RequestErased")), (2, warnings));
+        scene.end().await;
+    }
+}

@@ -5,5 +5,6 @@ mod installed;
 mod namespaces;
 mod outage;
 mod owners;
+mod release_name;
 mod status_writer;
 mod stopping;

@@ -18,6 +18,8 @@ async fn other_owners_are_named_and_get_their_fields_back() {
         release_and_resume_end_the_conflict(&plane, api);
     }
     a_manifest_takes_the_marks_over(&plane);
+    what_a_replacing_sync_would_undo_is_named(&plane);
+    what_flux_would_undo_or_leave_is_named(&plane);
     clients_without_server_side_apply_are_named(&plane).await;
     the_controller_backs_off_from_an_operator(&plane).await;
 }
@@ -85,6 +87,44 @@ fn a_manifest_takes_the_marks_over(plane: &ControlPlane) {
     assert_has(&plane.command(0, "release chart"), "adopts it again");
     upgrade(plane, &chart(APIS[0], Some(5), false)).unwrap();
     plane.ctl("delete cronjob.batch/chart");
+}
+
+fn what_a_replacing_sync_would_undo_is_named(plane: &ControlPlane) {
+    let mut object = task("complete");
+    object["metadata"]["annotations"] = json!({"argocd.argoproj.io/tracking-id": "shop:batch/CronJob:default/task"});
+    for (sync, manifest, warned) in [
+        ("create", object.clone(), [true, true, false, true, false]),
+        ("create", adopted(object.clone()), [false, true, false, true, true]),
+        ("apply", object, [false; 5]),
+    ] {
+        plane.send(&format!("{sync} --field-manager=argocd-controller"), &manifest);
+        let lines = ["adopt task", "pause task", "resume task", "backfill task --from 3d --dry-run", "release task"];
+        for (line, is_warned) in lines.into_iter().zip(warned) {
+            let output = plane.cron(0, line);
+            let has_warning = output.contains("Replace=true") || output.contains("its manifest in Git");
+            assert_eq!(has_warning, is_warned, "{line} after {sync}: {output}");
+        }
+        plane.ctl("delete cronjob.batch/task");
+    }
+}
+
+fn what_flux_would_undo_or_leave_is_named(plane: &ControlPlane) {
+    let apply = "apply --server-side --field-manager=kustomize-controller -n flux";
+    let metadata = json!({"name": "flux", "labels": {"team": "shop"}});
+    plane.send(apply, &json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}));
+    plane.send(apply, &task("complete"));
+    assert!(!plane.command(0, "adopt task -n flux").contains("warning"));
+    plane.ctl(&format!("label namespace flux {PREFIX}managed=true"));
+    plane.ctl(&format!("annotate -n flux cronjob.batch/task {PREFIX}jitter=1m"));
+    let output = plane.command(0, "adopt task -n flux --dry-run");
+    for (object, key) in [("namespace flux", "managed"), ("flux/task", "jitter")] {
+        assert_has(
+            &output,
+            &format!("{object}: Flux removes what kubectl has set, so put this into Git: {PREFIX}{key}\n"),
+        );
+    }
+    assert_has(&output, "it stays adopted if you remove the fields");
+    plane.ctl("delete -n flux cronjob.batch/task");
 }
 
 async fn clients_without_server_side_apply_are_named(plane: &ControlPlane) {

@@ -1,0 +1,65 @@
+//! Finds the Pods of an installation, which show its service account, its Helm release and its mode.
+
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::Pod;
+use serde_json::Value;
+
+use super::Installation;
+use crate::client::{Client, Leader, collection};
+use crate::util::percent;
+
+const CONTROLLERS: &str = "app.kubernetes.io/part-of=cronjob-controller,app.kubernetes.io/component=controller";
+
+/// The leader's Pod, or the Pod template of the controller's Deployment.
+pub(crate) struct Workload(Value);
+
+impl Workload {
+    /// Returns `None` if the user may read neither, or if there is no leader and not exactly one Deployment.
+    pub(crate) async fn find(client: &Client, installation: &Installation) -> Option<Self> {
+        if let Ok(pod) = Self::of_leader(client, installation).await {
+            return Some(pod);
+        }
+        let path = collection::<Deployment>(Some(&installation.service_account.namespace));
+        let mut templates = Vec::new();
+        client.list(&path, CONTROLLERS, |object| templates.push(object["spec"]["template"].clone())).await.ok()?;
+        let [template] = <[Value; 1]>::try_from(templates).ok()?;
+        Some(Self(template))
+    }
+
+    pub(super) async fn of_leader(client: &Client, installation: &Installation) -> anyhow::Result<Self> {
+        let (Leader::Elected(holder) | Leader::Observer { holder, .. }) = installation.leader(client).await? else {
+            anyhow::bail!("there is no leader");
+        };
+        // The Lease's `holderIdentity` starts with the host name, which is the Pod's name.
+        let name = holder.split('_').next().unwrap_or_default();
+        let pods = collection::<Pod>(Some(&installation.service_account.namespace));
+        let pod = client.find(&format!("{pods}/{}", percent::encode(name))).await?;
+        pod.map(Self).ok_or_else(|| anyhow::anyhow!("the leader's Pod {name} was not found"))
+    }
+
+    pub(crate) fn service_account(&self) -> Option<&str> {
+        self.0["spec"]["serviceAccountName"].as_str()
+    }
+
+    pub(crate) fn pod_name(&self) -> Option<&str> {
+        self.0["metadata"]["name"].as_str()
+    }
+
+    pub(super) fn release(&self) -> Option<&str> {
+        self.0["metadata"]["labels"]["app.kubernetes.io/instance"].as_str()
+    }
+
+    pub(super) fn annotation(&self, key: &str) -> Option<&str> {
+        self.0["metadata"]["annotations"][key].as_str()
+    }
+
+    pub(super) fn containers(&self) -> impl Iterator<Item = &Value> {
+        self.0["spec"]["containers"].as_array().into_iter().flatten()
+    }
+
+    /// Whether its arguments make it run the adopted CronJobs beside the built-in controller.
+    pub(super) fn runs_adopted_cronjobs(&self) -> bool {
+        let mut arguments = self.containers().filter_map(|container| container["args"].as_array()).flatten();
+        arguments.any(|argument| argument == "--cronjob-controller=marked")
+    }
+}
