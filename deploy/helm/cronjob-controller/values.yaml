@@ -30,7 +30,7 @@ adoptionPolicy:
 uninstallCheck:
   create: true
 
-# A CronJob of the built-in controllers that tells the default receivers when this controller is down. It needs
+# A Deployment of one Pod that tells the default receivers when this controller is down. It needs
 # cronJobs: marked, a default receiver other than Healthchecks, leader election, rbac.create and serviceAccount.create.
 watchdog:
   create: true
@@ -83,6 +83,8 @@ notifications:
   #   default: true        # otherwise it gets nothing until a CronJob names it in the notify annotation
   #   namespaces: [shop]   # also optional: allOutcomes, terminationMessages
   receivers: []
+  # Allows an upgrade that removes the last receiver, which otherwise fails.
+  allowNoReceivers: false
   # The URL that the leader pings each minute: secretName, and optionally urlKey, tokenKey and caKey.
   heartbeat: {}
 
@@ -210,6 +212,8 @@ updateStrategy:
 # How many old ReplicaSets are kept for `rollout undo`. null leaves it to the cluster, which keeps 10.
 revisionHistoryLimit: null
 
+# Annotations of the controller's Deployment, such as Argo CD's sync options. See docs/guides/gitops.md.
+deploymentAnnotations: {}
 podAnnotations: {}
 podLabels: {}
 # An existing PriorityClass to use instead of the chart's own.

@@ -3,6 +3,7 @@
 
 mod chart;
 mod container;
+mod gitops;
 mod managed;
 mod manifests;
 #[cfg(feature = "sandbox")]

@@ -80,7 +80,7 @@ async fn a_real_server_accepts_the_other_manifests() {
     is_applied_by_the_server_and_twice_is_once(&plane);
     chart_overlays_and_components_are_accepted(&plane);
     helm_installs_upgrades_rolls_back_and_removes(&plane);
-    an_upgrade_changes_the_mode_only_if_asked_to(&plane);
+    an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(&plane);
 }
 
 fn is_created_without_a_warning_and_twice_is_once(plane: &ControlPlane) {
@@ -171,7 +171,7 @@ fn helm_installs_upgrades_rolls_back_and_removes(plane: &ControlPlane) {
     assert_eq!(left, "");
 }
 
-fn an_upgrade_changes_the_mode_only_if_asked_to(plane: &ControlPlane) {
+fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &ControlPlane) {
     let helm = find("helm");
     let run = |verb: &str, flags: &[&str]| {
         let mut command = Command::new(&helm);
@@ -191,6 +191,12 @@ fn an_upgrade_changes_the_mode_only_if_asked_to(plane: &ControlPlane) {
     }
     run("upgrade", &["--set=cronJobs=all"]).unwrap();
     assert!(!has_flag("--cronjob-controller="));
+
+    run("upgrade", &[r#"--set-json=notifications.receivers=[{"name":"a","type":"slack","secretName":"a"}]"#]).unwrap();
+    let error = run("upgrade", &["--set=cronJobs=marked"]).unwrap_err();
+    assert!(error.contains("--set notifications.allowNoReceivers=true") && has_flag("--config="), "{error}");
+    run("upgrade", &["--set=notifications.allowNoReceivers=true"]).unwrap();
+    run("upgrade", &["--set=cronJobs=marked"]).unwrap();
 }
 
 fn the_pod_is_admitted_under_the_restricted_profile(plane: &ControlPlane) {

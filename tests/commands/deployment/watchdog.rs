@@ -1,4 +1,4 @@
-//! The watchdog's CronJob, in the chart and as a kustomize component.
+//! The watchdog's Deployment, in the chart and as a kustomize component.
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,8 @@ use crate::deployment::notifications::NOTIFYING;
 use crate::deployment::objects::{charted, map, names, object, template};
 
 const RELEASE: &str = "cronjob-controller";
-const CRONJOB: &str = "CronJob/cronjob-controller-watchdog";
+const NAME: &str = "cronjob-controller-watchdog";
+const WATCHDOG: &str = "Deployment/cronjob-controller-watchdog";
 
 /// The managed preset with receivers, a proxy and a NetworkPolicy, followed by `more`.
 pub(crate) fn watched<'a>(more: &[&'a str]) -> Vec<&'a str> {
@@ -15,7 +16,7 @@ pub(crate) fn watched<'a>(more: &[&'a str]) -> Vec<&'a str> {
 }
 
 fn pod(objects: &[Value]) -> &Value {
-    &object(objects, CRONJOB)["spec"]["jobTemplate"]["spec"]["template"]
+    &object(objects, WATCHDOG)["spec"]["template"]
 }
 
 fn selects(selector: &Value, pod: &Value) -> bool {
@@ -29,11 +30,11 @@ fn assert_apart_from_the_replicas(objects: &[Value]) {
     assert!(selects(&spec("NetworkPolicy/cronjob-controller-watchdog")["podSelector"]["matchLabels"], pod(objects)));
     let rule = json!({"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "resourceNames": [RELEASE], "verbs": ["get"]});
     assert_eq!(object(objects, "Role/cronjob-controller-watchdog")["rules"], json!([rule]));
-    let labels = &object(objects, CRONJOB)["metadata"]["labels"];
-    assert_eq!(
-        [&labels["cronjob-controller.dev/managed"], &labels["cronjob-controller.dev/observed"]],
-        ["false", "true"]
-    );
+    let rule = json!({"apiGroups": ["apps"], "resources": ["deployments"], "resourceNames": [NAME], "verbs": ["get"]});
+    assert_eq!(object(objects, "Role/cronjob-controller-watchdog-reader")["rules"], json!([rule]));
+    assert!(template(objects)["spec"]["containers"].to_string().contains(NAME), "the leader does not know it");
+    assert!(!selects(&spec("Deployment/cronjob-controller")["selector"]["matchLabels"], pod(objects)));
+    assert!(!names(objects).iter().any(|name| name.starts_with("CronJob/")), "each new Pod could preempt another");
 }
 
 #[test]
@@ -79,15 +80,15 @@ fn the_watchdog_has_what_the_replicas_have_and_is_none_of_them() {
 
 #[test]
 #[ignore = "needs Helm and kubectl"]
-fn the_component_makes_the_same_cronjob_apart_from_its_files() {
+fn the_component_makes_the_same_deployment_apart_from_its_files() {
     let image = json!({"images": [{"name": "cronjob-controller", "newName": "registry/own", "newTag": "7"}]});
     let component = overlaid("overlays/managed", &["watchdog"], image);
     let values = watched(&[r#"image.repository="registry/own""#, r#"image.tag="7""#]);
     let chart = charted(RELEASE, &values);
     assert_apart_from_the_replicas(&component);
     let comparable = |objects: &[Value]| {
-        let mut spec = object(objects, CRONJOB)["spec"].clone();
-        let pod = &mut spec["jobTemplate"]["spec"]["template"];
+        let mut spec = object(objects, WATCHDOG)["spec"].clone();
+        let pod = &mut spec["template"];
         pod["metadata"].take();
         pod["spec"]["volumes"].take();
         for field in ["/args/1", "/env", "/volumeMounts"] {
@@ -96,4 +97,13 @@ fn the_component_makes_the_same_cronjob_apart_from_its_files() {
         spec
     };
     assert_eq!(comparable(&component), comparable(&chart));
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_leader_is_given_the_name_that_an_overlay_gives_the_watchdog() {
+    let objects = overlaid("overlays/managed", &["watchdog"], json!({"namePrefix": "prod-"}));
+    let controller =
+        &object(&objects, "Deployment/prod-cronjob-controller")["spec"]["template"]["spec"]["containers"][0];
+    assert_eq!(controller["env"], json!([{"name": "CRONJOB_CONTROLLER_WATCHDOG", "value": format!("prod-{NAME}")}]));
 }

@@ -58,10 +58,12 @@ pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
 }
 
 fn the_watchdog_finds_the_leader(node: &Node) {
-    node.kubectl(&["create", "job", "watchdog-now", &format!("--from=cronjob/{NAME}-watchdog")]);
-    node.wait_until("the watchdog's success", || has_condition(&node.get("job/watchdog-now"), "Complete"));
-    let log = node.kubectl(&["logs", "job/watchdog-now"]);
-    assert!(log.starts_with(&format!("leader: {NAME}-")), "{log}");
+    let watchdog = format!("deployment/{NAME}-watchdog");
+    node.wait_until("the watchdog to find the leader", || {
+        node.kubectl(&["logs", &watchdog]).contains("found a steady leader")
+    });
+    let single_check = node.kubectl(&["exec", &watchdog, "--", "/cronjob-controller", "watchdog"]);
+    assert!(single_check.starts_with(&format!("leader: {NAME}-")), "{single_check}");
 }
 
 fn unchanged_cronjobs_bring_their_error_lines(node: &Node, receiver: &Receiver) {

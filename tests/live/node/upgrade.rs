@@ -38,6 +38,7 @@ pub(crate) fn an_upgrade_and_a_rollback_lose_and_repeat_nothing(node: &Node) {
     wait_for_the_end_of_a_minute(node);
     system.helm(&["upgrade", NAME, CHART, "--reuse-values", "--set-string=image.tag=upgraded"]);
     installation::wait_for_replicas(node, &new_image);
+    wait_for_one_watchdog(&system, &new_image);
     wait_for_containers(node, &SCHEDULED, next_minute());
     assert_only_broken_fails(&node.cron(&["list", "--output=json"]).0);
     assert_eq!(receiver.messages(), std::slice::from_ref(&alert));
@@ -45,6 +46,7 @@ pub(crate) fn an_upgrade_and_a_rollback_lose_and_repeat_nothing(node: &Node) {
     wait_for_the_end_of_a_minute(node);
     system.helm(&["rollback", NAME, "1"]);
     installation::wait_for_replicas(node, &old_image);
+    wait_for_one_watchdog(&system, &old_image);
     wait_for_containers(node, &SCHEDULED, next_minute());
     assert_only_broken_fails(&run_released(&["list", "--output=json"]));
     assert_eq!(receiver.messages(), [alert]);
@@ -60,6 +62,16 @@ pub(crate) fn an_upgrade_and_a_rollback_lose_and_repeat_nothing(node: &Node) {
     system.kubectl(&["delete", "secret", "team"]);
     installation::uninstall(node);
     node.kubectl(&["delete", "namespace", &node.namespace, "--wait=false"]);
+}
+
+/// It is a CronJob in 0.6.0.
+fn wait_for_one_watchdog(system: &Node, image: &str) {
+    system.wait_until(&format!("exactly one watchdog, of {image}"), || {
+        let watchdogs = system.list(&["cronjobs,deployments", "--selector=app.kubernetes.io/component=watchdog"]);
+        let [watchdog] = &watchdogs[..] else { return false };
+        let is_ready = watchdog["kind"] == "CronJob" || watchdog["status"]["readyReplicas"] == 1;
+        is_ready && watchdog["spec"].to_string().contains(image)
+    });
 }
 
 /// What follows then overlaps a scheduled time.

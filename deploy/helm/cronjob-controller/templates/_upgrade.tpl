@@ -26,3 +26,16 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{- /* Fails an upgrade that would drop the last receiver, and with it the watchdog. */ -}}
+{{- define "cc.checkReceivers" -}}
+{{- $receivers := ((include "cc.config" . | fromYaml).notifications).receivers -}}
+{{- if and .Release.IsUpgrade (not $receivers) (not (.Values.notifications).allowNoReceivers) -}}
+{{- $live := dig "spec" "template" "metadata" "annotations" "cronjob-controller.dev/config" "" (include "cc.liveDeployment" . | fromYaml) -}}
+{{- if (($live | fromYaml).notifications).receivers -}}
+{{- $problem := "notifications.receivers is empty, but the release has receivers. After this upgrade no failure and no outage would be reported." -}}
+{{- $command := printf "helm upgrade %s CHART -n %s --reset-then-reuse-values" .Release.Name .Release.Namespace -}}
+{{- fail (printf "%s Pass your values file with -f, or keep the release's values: `%s`, with your other flags. To remove the receivers, pass --set notifications.allowNoReceivers=true" $problem $command) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

@@ -1,4 +1,5 @@
 {{- include "cc.checkMode" . }}
+{{- include "cc.checkReceivers" . }}
 {{- include "cc.check" . }}
 {{- $config := include "cc.config" . }}
 {{- $notifications := include "cc.notifications" . | fromYaml }}
@@ -9,6 +10,10 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "cc.labels" . | nindent 4 }}
+  {{- with .Values.deploymentAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   replicas: {{ .Values.replicaCount }}
   {{- if not (kindIs "invalid" .Values.revisionHistoryLimit) }}
@@ -96,6 +101,9 @@ spec:
             {{- end }}
             {{- if $config }}
             - --config=/etc/cronjob-controller/config.yaml
+            {{- end }}
+            {{- if include "cc.hasWatchdog" . }}
+            - --watchdog={{ include "cc.watchdogName" . }}
             {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}

@@ -63,6 +63,10 @@ spec:
     matchLabels:
       {{- include "cc.watchdogSelector" . | nindent 6 }}
   policyTypes: ["Ingress", "Egress"]
+  ingress:
+    - ports:
+        - port: probes
+          protocol: TCP
   egress:
     {{- include "cc.egress" . | nindent 4 }}
 {{- end }}

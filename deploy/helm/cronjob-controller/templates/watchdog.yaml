@@ -1,15 +1,21 @@
-{{- /* Not empty if the release has the watchdog. After --reuse-values from an older chart, .Values.watchdog is missing. */ -}}
-{{- define "cc.hasWatchdog" -}}
+{{- /* Why a release with cronJobs=marked has no watchdog, or nothing. After --reuse-values from an older chart, .Values.watchdog is missing. */ -}}
+{{- define "cc.whyNoWatchdog" -}}
 {{- $hasReceiver := false -}}
 {{- range ((include "cc.config" . | fromYaml).notifications).receivers -}}
 {{- if and .default (ne .type "healthchecks") -}}{{- $hasReceiver = true -}}{{- end -}}
 {{- end -}}
-{{- $isWanted := ne (toString (.Values.watchdog).create) "false" -}}
-{{- $hasLease := ne (include "cc.setting" (list . "leaderElection" "leaderElect")) "false" -}}
-{{- if and $isWanted (include "cc.marked" .) $hasReceiver $hasLease .Values.rbac.create .Values.serviceAccount.create -}}true{{- end -}}
+{{- if eq (toString (.Values.watchdog).create) "false" -}}watchdog.create is false
+{{- else if not $hasReceiver -}}there is no default receiver other than Healthchecks
+{{- else if eq (include "cc.setting" (list . "leaderElection" "leaderElect")) "false" -}}leader election is off
+{{- else if not .Values.rbac.create -}}rbac.create is false
+{{- else if not .Values.serviceAccount.create -}}serviceAccount.create is false
+{{- end -}}
 {{- end -}}
 
-{{- /* The name of a CronJob has at most 52 characters. */ -}}
+{{- define "cc.hasWatchdog" -}}
+{{- if and (include "cc.marked" .) (not (include "cc.whyNoWatchdog" .)) -}}true{{- end -}}
+{{- end -}}
+
 {{- define "cc.watchdogName" -}}
 {{- include "cc.fullname" . | trunc 43 | trimSuffix "-" }}-watchdog
 {{- end -}}
@@ -63,101 +69,141 @@ subjects:
     name: {{ $name | quote }}
     namespace: {{ .Release.Namespace | quote }}
 ---
-apiVersion: batch/v1
-kind: CronJob
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: "{{ $name }}-reader"
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "cc.labels" . | nindent 4 }}
+rules:
+  - apiGroups: ["apps"]
+    resources: ["deployments"]
+    resourceNames: [{{ $name | quote }}]
+    verbs: ["get"]
+---
+{{ include "cc.binding" (dict "root" . "role" (printf "%s-reader" $name) "namespace" .Release.Namespace) }}
+---
+apiVersion: apps/v1
+kind: Deployment
 metadata:
   name: {{ $name | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
-    {{- $own := dict "cronjob-controller.dev/managed" "false" "cronjob-controller.dev/observed" "true" }}
-    {{- toYaml (merge $own $component (include "cc.labels" . | fromYaml)) | nindent 4 }}
-  annotations:
-    cronjob-controller.dev/notify-on: failed; stuck; recovered
+    {{- toYaml (merge (include "cc.watchdogSelector" . | fromYaml) $component (include "cc.labels" . | fromYaml)) | nindent 4 }}
 spec:
-  schedule: "*/5 * * * *"
-  timeZone: Etc/UTC
-  concurrencyPolicy: Forbid
-  successfulJobsHistoryLimit: 1
-  failedJobsHistoryLimit: 1
-  jobTemplate:
+  replicas: 1
+  strategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 1
+      # After an upgrade to a bad image or configuration, the old Pod goes on watching.
+      maxUnavailable: 0
+  selector:
+    matchLabels:
+      {{- include "cc.watchdogSelector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- $selector := include "cc.watchdogSelector" . | fromYaml }}
+        {{- toYaml (merge $selector $component (.Values.podLabels | default dict) (include "cc.podLabels" . | fromYaml)) | nindent 8 }}
+      annotations:
+        {{- $own := dict "kubectl.kubernetes.io/default-container" "watchdog" "cronjob-controller.dev/config" (include "cc.config" .) }}
+        {{- toYaml (merge $own (.Values.podAnnotations | default dict)) | nindent 8 }}
     spec:
-      # One retry, for a Pod that a drain evicts.
-      backoffLimit: 1
-      activeDeadlineSeconds: 570
-      template:
-        metadata:
-          labels:
-            {{- $selector := include "cc.watchdogSelector" . | fromYaml }}
-            {{- toYaml (merge $selector $component (.Values.podLabels | default dict) (include "cc.podLabels" . | fromYaml)) | nindent 12 }}
-          annotations:
-            {{- $own := dict "kubectl.kubernetes.io/default-container" "watchdog" "cronjob-controller.dev/config" (include "cc.config" .) }}
-            {{- toYaml (merge $own (.Values.podAnnotations | default dict)) | nindent 12 }}
-        spec:
-          restartPolicy: Never
-          serviceAccountName: {{ $name | quote }}
-          automountServiceAccountToken: true
-          enableServiceLinks: false
-          terminationGracePeriodSeconds: 1
-          {{- if not (kindIs "invalid" .Values.hostUsers) }}
-          hostUsers: {{ .Values.hostUsers }}
-          {{- end }}
-          {{- with include "cc.ownsPriorityClass" . | empty | ternary .Values.priorityClassName (include "cc.fullname" .) }}
-          priorityClassName: {{ . | quote }}
-          {{- end }}
-          {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
-          {{- with get $.Values $field }}
-          {{ $field }}:
+      serviceAccountName: {{ $name | quote }}
+      automountServiceAccountToken: true
+      enableServiceLinks: false
+      # Only with an open alarm does it wait, to send the all-clear.
+      terminationGracePeriodSeconds: 120
+      {{- if not (kindIs "invalid" .Values.hostUsers) }}
+      hostUsers: {{ .Values.hostUsers }}
+      {{- end }}
+      {{- with include "cc.ownsPriorityClass" . | empty | ternary .Values.priorityClassName (include "cc.fullname" .) }}
+      priorityClassName: {{ . | quote }}
+      {{- end }}
+      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+      {{- with get $.Values $field }}
+      {{ $field }}:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      affinity:
+        {{- /* An anti-affinity that gives each replica a node of its own may leave none for this Pod. */}}
+        {{- with omit (.Values.affinity | default dict) "podAntiAffinity" }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    {{- include "cc.selector" . | nindent 20 }}
+      securityContext:
+        {{- toYaml $contexts.pod | nindent 8 }}
+      containers:
+        - name: watchdog
+          image: {{ include "cc.image" . | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - watchdog
+            - --lease={{ include "cc.leaseNamespace" . }}/{{ include "cc.leaseName" . }}
+            - --config=/etc/cronjob-controller/config.yaml
+            - --continuous
+            - --health-probe-bind-address=:8081
+            - --logging-format={{ .Values.logging.format }}
+          {{- with (include "cc.env" . | fromYaml).env }}
+          env:
             {{- toYaml . | nindent 12 }}
           {{- end }}
-          {{- end }}
-          {{- /* An anti-affinity that gives each replica a node of its own may leave none for this Pod. */}}
-          {{- with omit (.Values.affinity | default dict) "podAntiAffinity" }}
-          affinity:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          securityContext:
-            {{- toYaml $contexts.pod | nindent 12 }}
-          containers:
-            - name: watchdog
-              image: {{ include "cc.image" . | quote }}
-              imagePullPolicy: {{ .Values.image.pullPolicy }}
-              args:
-                - watchdog
-                - --lease={{ include "cc.leaseNamespace" . }}/{{ include "cc.leaseName" . }}
-                - --config=/etc/cronjob-controller/config.yaml
-              {{- with (include "cc.env" . | fromYaml).env }}
-              env:
-                {{- toYaml . | nindent 16 }}
+          ports:
+            - name: probes
+              containerPort: 8081
+              protocol: TCP
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: probes
+            initialDelaySeconds: 5
+            periodSeconds: 30
+            timeoutSeconds: 10
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: probes
+            periodSeconds: 5
+            timeoutSeconds: 5
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests:
+              cpu: 10m
+              memory: 32Mi
+            limits:
+              memory: 128Mi
+              {{- /* A quota may require a limit. */}}
+              {{- with ((.Values.resources).limits).cpu }}
+              cpu: {{ . | quote }}
               {{- end }}
-              terminationMessagePolicy: FallbackToLogsOnError
-              resources:
-                requests:
-                  cpu: 10m
-                  memory: 32Mi
-                limits:
-                  memory: 128Mi
-                  {{- /* A quota may require a limit. */}}
-                  {{- with ((.Values.resources).limits).cpu }}
-                  cpu: {{ . | quote }}
-                  {{- end }}
-              securityContext:
-                {{- toYaml $contexts.container | nindent 16 }}
-              volumeMounts:
-                - name: config
-                  mountPath: /etc/cronjob-controller/config.yaml
-                  subPath: config.yaml
-                  readOnly: true
-                {{- with concat $notifications.mounts (.Values.extraVolumeMounts | default list) }}
-                {{- toYaml . | nindent 16 }}
-                {{- end }}
-          volumes:
+          securityContext:
+            {{- toYaml $contexts.container | nindent 12 }}
+          volumeMounts:
             - name: config
-              downwardAPI:
-                items:
-                  - path: config.yaml
-                    fieldRef:
-                      fieldPath: metadata.annotations['cronjob-controller.dev/config']
-            {{- with concat $notifications.volumes (.Values.extraVolumes | default list) }}
+              mountPath: /etc/cronjob-controller/config.yaml
+              subPath: config.yaml
+              readOnly: true
+            {{- with concat $notifications.mounts (.Values.extraVolumeMounts | default list) }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+      volumes:
+        - name: config
+          downwardAPI:
+            items:
+              - path: config.yaml
+                fieldRef:
+                  fieldPath: metadata.annotations['cronjob-controller.dev/config']
+        {{- with concat $notifications.volumes (.Values.extraVolumes | default list) }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
 {{- end }}

@@ -1,4 +1,5 @@
-# Lets the watchdog reach DNS, the API server and any receiver in a namespace that denies egress by default.
+# Lets the watchdog reach DNS, the API server and any receiver in a namespace that denies egress by default, and
+# the kubelet reach its probes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -10,5 +11,9 @@ spec:
       app.kubernetes.io/name: watchdog
       app.kubernetes.io/instance: cronjob-controller
   policyTypes: ["Ingress", "Egress"]
+  ingress:
+    - ports:
+        - port: probes
+          protocol: TCP
   egress:
     - {}

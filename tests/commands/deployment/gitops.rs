@@ -1,0 +1,49 @@
+//! The recipes of the GitOps guide, as far as Helm and kustomize can check them.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::deployment::objects::{charted_text, kustomized, names, object, parse, read};
+
+/// The guide's YAML block that has this top-level field with this value, or with any if it is null.
+fn example(field: &str, value: &Value) -> Value {
+    let guide = read("docs/guides/gitops.md");
+    let mut blocks = guide.split("```yaml\n").skip(1).flat_map(|rest| parse(rest.split("```").next().unwrap()));
+    blocks.find(|block| block.get(field).is_some_and(|found| value.is_null() || found == value)).unwrap()
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_application_has_a_watchdog_and_asks_for_confirmation_instead_of_a_hook() {
+    let application = example("kind", &json!("Application"));
+    let values = application["spec"]["source"]["helm"]["valuesObject"].as_object().unwrap();
+    let values = Vec::from_iter(values.iter().map(|(key, value)| format!("{key}={value}")));
+    let text = charted_text("cronjob-controller", &Vec::from_iter(values.iter().map(String::as_str)));
+    assert!(!text.contains("helm.sh/hook"));
+    let objects = parse(&text);
+    assert!(names(&objects).contains("Deployment/cronjob-controller-watchdog"));
+    let annotations = &object(&objects, "Deployment/cronjob-controller")["metadata"]["annotations"];
+    assert_eq!(*annotations, json!({"argocd.argoproj.io/sync-options": "Delete=confirm,Prune=confirm"}));
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn the_patch_applies_to_a_base_with_and_without_a_namespace() {
+    for metadata in [json!({"name": "cleanup"}), json!({"name": "cleanup", "namespace": "etl"})] {
+        let mut kustomization = example("patches", &Value::Null);
+        kustomization["resources"] = json!(["base.yaml"]);
+        let spec = json!({"startingDeadlineSeconds": 300});
+        let base = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": metadata, "spec": spec});
+        let patch = example("kind", &json!("CronJob"));
+        let directory = tempfile::tempdir().unwrap();
+        for (name, content) in
+            [("kustomization.yaml", kustomization), ("base.yaml", base), ("adopt-cleanup.yaml", patch)]
+        {
+            fs::write(directory.path().join(name), content.to_string()).unwrap();
+        }
+        let built = kustomized(directory.path().to_str().unwrap()).remove(0);
+        assert_eq!(built["spec"]["startingDeadlineSeconds"], 0);
+        assert_eq!(built["metadata"]["namespace"], metadata["namespace"]);
+    }
+}
