@@ -11,21 +11,56 @@ use chrono::TimeDelta;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::alerts::{ALERT_LIFETIME, Alert, AlertUpdate};
+use super::alerts::{ALERT_LIFETIME, Alert, AlertSet, AlertUpdate};
 use super::notice::NOTICE_LIFETIME;
-use super::protocol::{Batch, Protocol, incident_changes};
-use super::queue::MAX_BACKOFF;
-use super::state::Outbox;
+use super::protocol::{Alerts, Batch, Dispatcher, Protocol, incident_changes};
+use super::queue::{MAX_BACKOFF, Queue};
+use super::state::DeliveryOutcome;
 use super::text::{self, MessageContext, timestamp};
 use super::{Notice, Request, Topic};
-use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime};
+use crate::model::{Flavor, Kinds, Notification, NotificationKind, ObjectKey, Recipient, WallTime};
 
 pub(super) struct Alertmanager;
 
-impl Protocol for Alertmanager {
-    fn next_batches(&self, outbox: &mut Outbox, now: Instant, wall: WallTime) -> Vec<Batch> {
-        let updates = outbox.alerts.next(now, wall);
+impl Dispatcher for AlertSet {
+    fn next_batches(&mut self, _queue: &mut Queue, now: Instant, wall: WallTime) -> Vec<Batch> {
+        let updates = self.next(now, wall);
         if updates.is_empty() { Vec::new() } else { vec![Batch::Alerts { updates, encode: alerts }] }
+    }
+
+    fn ready_at(&self, _queue: &Queue) -> Option<Instant> {
+        self.repeat_at()
+    }
+
+    fn backlog(&self, queue: &Queue) -> usize {
+        queue.len() + self.due()
+    }
+
+    fn on_outcome(&mut self, batch: &Batch, outcome: DeliveryOutcome, _now: Instant) {
+        if let (Batch::Alerts { updates, .. }, DeliveryOutcome::Retry(_)) = (batch, outcome) {
+            updates.iter().for_each(|update| self.on_failed(update));
+        }
+    }
+
+    fn on_alerts(&mut self, alerts: &Alerts<'_>, subscribed: Kinds, now: WallTime) -> bool {
+        let is_wanted = |alert: &&Alert| alert.kinds.iter().any(|kind| subscribed.contains(kind));
+        alerts.inherited.iter().filter(is_wanted).for_each(|alert| self.inherit(alert));
+        self.set(alerts.cronjob, &Vec::from_iter(alerts.firing.iter().filter(is_wanted)), now);
+        true
+    }
+
+    fn forget_alerts(&mut self, cronjob: (Flavor, &ObjectKey)) {
+        self.forget(cronjob);
+    }
+
+    fn end_term(&mut self) {
+        *self = Self::default();
+    }
+}
+
+impl Protocol for Alertmanager {
+    fn new_dispatcher(&self) -> Box<dyn Dispatcher> {
+        Box::new(AlertSet::default())
     }
 
     /// Sends two alerts. `sample` takes the route of a real alert, and the other has a name that a program can match.

@@ -6,18 +6,24 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::protocol::{Batch, CONCURRENCY, Protocol};
-use super::state::Outbox;
+use super::protocol::{Batch, CONCURRENCY, Dispatcher, Protocol};
+use super::queue::Queue;
 use super::text::{self, MessageContext, api_version, timestamp};
 use super::{Notice, Request, Topic};
 use crate::model::{Notification, WallTime};
 
 pub(super) struct CloudEvents;
 
-impl Protocol for CloudEvents {
-    fn next_batches(&self, outbox: &mut Outbox, now: Instant, _wall: WallTime) -> Vec<Batch> {
-        let ready = outbox.queue.next(CONCURRENCY, now);
+impl Dispatcher for CloudEvents {
+    fn next_batches(&mut self, queue: &mut Queue, now: Instant, _wall: WallTime) -> Vec<Batch> {
+        let ready = queue.next(CONCURRENCY, now);
         ready.into_iter().map(|notification| Batch::Single { notification, encode: event }).collect()
+    }
+}
+
+impl Protocol for CloudEvents {
+    fn new_dispatcher(&self) -> Box<dyn Dispatcher> {
+        Box::new(Self)
     }
 
     /// The test event has a type of its own, so that no program acts on a failure that did not happen.

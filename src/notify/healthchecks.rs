@@ -12,8 +12,10 @@ use reqwest::Url;
 use ring::digest::{SHA256, digest};
 use tokio::time::Instant;
 
-use super::protocol::{Batch, CONCURRENCY, DEFAULT_LIFETIME, Protocol, incident_changes};
-use super::state::Outbox;
+use super::limits::PingLimit;
+use super::protocol::{Batch, CONCURRENCY, DEFAULT_LIFETIME, Dispatcher, Protocol, incident_changes};
+use super::queue::{CAPACITY, Queue};
+use super::state::DeliveryOutcome;
 use super::text::{self, MessageContext};
 use super::{FileError, Notice, Request};
 use crate::model::{Flavor, Kinds, Notification, NotificationKind, Recipient, WallTime};
@@ -23,28 +25,45 @@ const MAX_CHECK_IN_AGE: TimeDelta = TimeDelta::minutes(5);
 
 pub(super) struct Healthchecks;
 
-impl Protocol for Healthchecks {
+/// The limit outlasts a leadership term, because it is that of the receiver.
+impl Dispatcher for PingLimit {
     /// A check gets only its newest state, and waits while it is at its limit of pings.
-    fn next_batches(&self, outbox: &mut Outbox, now: Instant, _wall: WallTime) -> Vec<Batch> {
+    fn next_batches(&mut self, queue: &mut Queue, now: Instant, _wall: WallTime) -> Vec<Batch> {
         let mut batches = Vec::new();
         while batches.is_empty() {
-            let round = outbox.queue.next(CONCURRENCY, now);
+            let round = queue.next(CONCURRENCY, now);
             if round.is_empty() {
                 break;
             }
             for oldest in round {
-                let outdated = outbox.queue.outdated_of(&oldest, is_outdated);
-                outbox.withdraw(&outdated);
+                let outdated = queue.outdated_of(&oldest, is_outdated);
+                queue.withdraw(&outdated);
                 if outdated.iter().any(|withdrawn| withdrawn.key == oldest.key) {
                     continue;
                 }
-                match outbox.pings.reached_until(&oldest, now) {
-                    Some(until) => outbox.queue.hold(&oldest, until),
+                match self.reached_until(&oldest, now) {
+                    Some(until) => queue.hold(&oldest, until),
                     None => batches.push(Batch::Single { notification: oldest, encode: check_in }),
                 }
             }
         }
         batches
+    }
+
+    fn admit(&mut self, notification: &Arc<Notification>, recipient: &Recipient, _now: Instant) -> bool {
+        is_current(notification, recipient)
+    }
+
+    fn on_outcome(&mut self, batch: &Batch, outcome: DeliveryOutcome, now: Instant) {
+        if let (Batch::Single { notification, .. }, DeliveryOutcome::Sent) = (batch, outcome) {
+            self.record(notification, now);
+        }
+    }
+}
+
+impl Protocol for Healthchecks {
+    fn new_dispatcher(&self) -> Box<dyn Dispatcher> {
+        Box::new(PingLimit::new(CAPACITY))
     }
 
     /// Sends a log entry, which changes no check's state. `create=1` lets it succeed with any valid ping key.
@@ -75,26 +94,12 @@ impl Protocol for Healthchecks {
         age < MAX_CHECK_IN_AGE
     }
 
-    fn should_queue(
-        &self,
-        _outbox: &mut Outbox,
-        notification: &Notification,
-        recipient: &Recipient,
-        _now: Instant,
-    ) -> bool {
-        is_current(notification, recipient)
-    }
-
     fn lifetime(&self, notification: &Notification, now: WallTime) -> Duration {
         if !notification.kind.is_routine() {
             return DEFAULT_LIFETIME;
         }
         let age = (now - notification.time).max(TimeDelta::zero());
         (MAX_CHECK_IN_AGE - age).to_std().unwrap_or_default()
-    }
-
-    fn on_accepted(&self, outbox: &mut Outbox, notification: &Notification, now: Instant) {
-        outbox.pings.record(notification, now);
     }
 
     fn slug(&self, notification: &Notification) -> Option<String> {

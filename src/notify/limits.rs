@@ -1,5 +1,4 @@
-//! Limits on how often a receiver is notified about one CronJob. Every `Outbox` has both, and its `Protocol` decides
-//! whether to apply them.
+//! Limits on how often a receiver is notified about one CronJob. Healthchecks has one, and Slack the other.
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 //!
 //! Begin with [`Notifier`], the handle that the controllers use. Each receiver has a queue (`state.rs`, `queue.rs`) and
 //! a worker (`worker.rs`) that sends from it through a [`Transport`]. Whatever depends on the type of a receiver is
-//! behind the `Protocol` trait in `protocol.rs`. [`NotificationConfig`] is the section of the configuration file.
+//! behind the traits in `protocol.rs`. [`NotificationConfig`] is the section of the configuration file.
 //!
 //! `notice.rs` sends the messages about the installation itself, such as those of `faults.rs` and `alarm.rs`.
 //!
@@ -47,6 +47,7 @@ pub(crate) use directory::Directory;
 pub use files::FileError;
 pub(crate) use notice::{Notice, NoticeDelivery, Topic};
 pub use notifier::Notifier;
+pub(crate) use protocol::Alerts;
 pub(crate) use sample::Sample;
 pub use transport::{DeliveryError, HEARTBEAT, Request, Response, Transport};
 

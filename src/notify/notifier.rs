@@ -17,7 +17,7 @@ use super::metrics::NotifierMetrics;
 use super::state::{Callback, Outbox, State};
 use super::text::MessageContext;
 use super::worker::{self, Worker};
-use super::{Alert, DeliveryError, Directory, NotificationConfig, Request, Response, Sample, Transport};
+use super::{Alerts, DeliveryError, Directory, NotificationConfig, Request, Response, Sample, Transport};
 use crate::clock::Clock;
 use crate::links::Links;
 use crate::mask::Mask;
@@ -221,14 +221,8 @@ impl Notifier {
 
     /// Fires the `firing` alerts of one CronJob and resolves its other alerts, including those `inherited` from the
     /// previous leader.
-    pub(crate) fn set_alerts(
-        &self,
-        route: &NotificationRoute,
-        key: (Flavor, &ObjectKey),
-        firing: &[Alert],
-        inherited: &[Alert],
-    ) {
-        self.update(|state| state.set_alerts(route, key, firing, inherited));
+    pub(crate) fn set_alerts(&self, route: &NotificationRoute, alerts: &Alerts<'_>) {
+        self.update(|state| state.set_alerts(route, alerts));
     }
 
     /// Stops repeating the alerts of one CronJob, without resolving them.

@@ -1,7 +1,8 @@
-//! The `Protocol` trait, which holds everything that differs between the types of receivers.
+//! The two traits that hold what differs between the types of receivers. A `Protocol` has the formats and the rules
+//! of a type, and a `Dispatcher` has the state of one receiver.
 //!
-//! To add a type, implement the trait in a file of its own, add a variant to `ReceiverType`, and map the variant in
-//! `ReceiverType::protocol`. No other code depends on the type of a receiver.
+//! To add a type, implement both in a file of its own, add a variant to `ReceiverType`, and map the variant in
+//! `ReceiverType::protocol`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,15 +13,15 @@ use reqwest::Url;
 use tokio::time::Instant;
 
 use super::alertmanager::Alertmanager;
-use super::alerts::AlertUpdate;
+use super::alerts::{Alert, AlertUpdate};
 use super::cloudevents::CloudEvents;
 use super::healthchecks::Healthchecks;
-use super::queue::FIRST_BACKOFF;
+use super::queue::{FIRST_BACKOFF, Queue};
 use super::slack::{Entry, Slack};
-use super::state::Outbox;
+use super::state::DeliveryOutcome;
 use super::text::MessageContext;
 use super::{FileError, Notice, ReceiverType, Request};
-use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime};
+use crate::model::{Flavor, Kinds, Notification, NotificationKind, ObjectKey, Recipient, WallTime};
 
 /// How long a notification is retried before it is dropped, unless the protocol sets a shorter time.
 pub(super) const DEFAULT_LIFETIME: Duration = Duration::from_secs(25 * 3600);
@@ -40,11 +41,9 @@ impl ReceiverType {
 
 /// How notifications are delivered to one type of receiver.
 ///
-/// An implementation has no state of its own: that is in each receiver's `Outbox`. The methods that take an `Outbox`
-/// run under the notifier's lock. The defaults suit a webhook that takes one notification per request.
+/// The defaults suit a webhook that takes one notification per request.
 pub(super) trait Protocol: Sync {
-    /// Chooses what to send next, with one batch for each concurrent request. Returns none if nothing is ready.
-    fn next_batches(&self, outbox: &mut Outbox, now: Instant, wall: WallTime) -> Vec<Batch>;
+    fn new_dispatcher(&self) -> Box<dyn Dispatcher>;
 
     /// Builds the request that `notify test` sends.
     fn test_request(&self, sample: Notification, context: MessageContext) -> Request;
@@ -78,24 +77,10 @@ pub(super) trait Protocol: Sync {
         false
     }
 
-    /// Whether to queue a notification that is routed to the receiver. One that is left out does not count as dropped.
-    fn should_queue(
-        &self,
-        _outbox: &mut Outbox,
-        _notification: &Notification,
-        _recipient: &Recipient,
-        _now: Instant,
-    ) -> bool {
-        true
-    }
-
     /// How long a notification that is queued `now` may stay in the queue. Zero drops it at once.
     fn lifetime(&self, _notification: &Notification, _now: WallTime) -> Duration {
         DEFAULT_LIFETIME
     }
-
-    /// Called when the receiver has accepted the notification of a `Batch::Single`.
-    fn on_accepted(&self, _outbox: &mut Outbox, _notification: &Notification, _now: Instant) {}
 
     /// Whether to retry after this HTTP status. 408, 429 and 5xx are retried for every type.
     fn retries_status(&self, _status: u16) -> bool {
@@ -119,6 +104,58 @@ pub(super) trait Protocol: Sync {
     /// the notification is dropped.
     fn slug(&self, _notification: &Notification) -> Option<String> {
         None
+    }
+}
+
+/// Decides what one receiver is sent next, and remembers what it needs for that. Its methods run under the notifier's
+/// lock.
+pub(super) trait Dispatcher: Send {
+    /// Chooses what to send next, with one batch for each concurrent request. Returns none if nothing is ready.
+    fn next_batches(&mut self, queue: &mut Queue, now: Instant, wall: WallTime) -> Vec<Batch>;
+
+    /// When something becomes ready, if nothing is now.
+    fn ready_at(&self, queue: &Queue) -> Option<Instant> {
+        queue.retry_at()
+    }
+
+    /// How much waits for the receiver, without what is held back on purpose.
+    fn backlog(&self, queue: &Queue) -> usize {
+        queue.len()
+    }
+
+    /// Whether to queue a notification that is routed to the receiver. One that is left out does not count as dropped.
+    fn admit(&mut self, _notification: &Arc<Notification>, _recipient: &Recipient, _now: Instant) -> bool {
+        true
+    }
+
+    fn on_outcome(&mut self, _batch: &Batch, _outcome: DeliveryOutcome, _now: Instant) {}
+
+    /// Takes in the alerts of one CronJob, and returns whether there may be something new to send.
+    fn on_alerts(&mut self, _alerts: &Alerts<'_>, _subscribed: Kinds, _now: WallTime) -> bool {
+        false
+    }
+
+    /// Stops repeating the alerts of one CronJob, without resolving them.
+    fn forget_alerts(&mut self, _cronjob: (Flavor, &ObjectKey)) {}
+
+    /// Makes ready what is held back for a later message, because there will be none.
+    fn stop_holding(&mut self) {}
+
+    /// Forgets what the next leader is responsible for.
+    fn end_term(&mut self) {}
+}
+
+/// The alerts of one CronJob.
+pub(crate) struct Alerts<'a> {
+    pub(crate) cronjob: (Flavor, &'a ObjectKey),
+    pub(crate) firing: &'a [Alert],
+    /// Those that the previous leader may have fired.
+    pub(crate) inherited: &'a [Alert],
+}
+
+impl<'a> Alerts<'a> {
+    pub(crate) fn none(cronjob: (Flavor, &'a ObjectKey)) -> Self {
+        Self { cronjob, firing: &[], inherited: &[] }
     }
 }
 

@@ -34,6 +34,8 @@ pub(super) struct Queue {
     /// The notifications by namespace and then by CronJob name.
     namespaces: RoundRobin<RoundRobin<Fifo>>,
     pushed: u64,
+    /// The keys that `withdraw` has removed, until they are taken.
+    withdrawn: Vec<Arc<str>>,
 }
 
 impl Queue {
@@ -61,6 +63,19 @@ impl Queue {
             let index = fifo.iter().position(|item| item.notification.key == notification.key);
             index.and_then(|index| fifo.remove(index)).is_some()
         })
+    }
+
+    /// Removes notifications that later ones have replaced. Nothing is lost, so they do not count as dropped.
+    pub(super) fn withdraw(&mut self, notifications: &[Arc<Notification>]) {
+        for notification in notifications {
+            if self.remove(notification) {
+                self.withdrawn.push(Arc::clone(&notification.key));
+            }
+        }
+    }
+
+    pub(super) fn take_withdrawn(&mut self) -> Vec<Arc<str>> {
+        std::mem::take(&mut self.withdrawn)
     }
 
     /// Delays the next attempt of a notification that has failed, with exponential backoff.

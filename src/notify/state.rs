@@ -12,13 +12,10 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::ReceiverConfig;
-use super::alerts::{Alert, AlertSet};
 use super::faults::Faults;
-use super::limits::{PingLimit, RecentSkips};
 use super::metrics::ReceiverMetrics;
-use super::protocol::{Batch, Protocol};
+use super::protocol::{Alerts, Batch, Dispatcher, Protocol};
 use super::queue::{CAPACITY, Queue};
-use super::slack::Outbreaks;
 use crate::clock::Clock;
 use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Recipient};
 use crate::util::bucket::Bucket;
@@ -60,14 +57,9 @@ pub(super) struct Outbox {
     drop_logs: Bucket,
     /// When the queue is next scanned for expired notifications.
     expire_at: Instant,
-    /// The keys that `withdraw` has removed from the queue, until `State::next` releases them.
-    withdrawn: Vec<Arc<str>>,
     faults: Faults,
-    pub(super) queue: Queue,
-    pub(super) skips: RecentSkips,
-    pub(super) outbreaks: Outbreaks,
-    pub(super) pings: PingLimit,
-    pub(super) alerts: AlertSet,
+    queue: Queue,
+    dispatcher: Box<dyn Dispatcher>,
 }
 
 impl Outbox {
@@ -79,23 +71,9 @@ impl Outbox {
             has_work,
             drop_logs: Bucket::new(clock, 20, Duration::from_secs(10)),
             expire_at: clock.mono(),
-            withdrawn: Vec::new(),
             faults: Faults::default(),
             queue: Queue::default(),
-            skips: RecentSkips::new(CAPACITY),
-            outbreaks: Outbreaks::default(),
-            pings: PingLimit::new(CAPACITY),
-            alerts: AlertSet::default(),
-        }
-    }
-
-    /// Removes notifications that later ones have replaced. Nothing is lost, so they do not count as dropped. Only
-    /// `Protocol::next_batches` may call this.
-    pub(super) fn withdraw(&mut self, notifications: &[Arc<Notification>]) {
-        for notification in notifications {
-            if self.queue.remove(notification) {
-                self.withdrawn.push(Arc::clone(&notification.key));
-            }
+            dispatcher: config.kind.protocol().new_dispatcher(),
         }
     }
 
@@ -108,9 +86,9 @@ impl Outbox {
         }
     }
 
-    /// Updates the queue depth gauge and returns its value. What waits for the update of an outbreak is no backlog.
+    /// Updates the queue depth gauge and returns its value.
     fn update_depth(&self) -> usize {
-        let depth = self.queue.len().saturating_sub(self.outbreaks.held()) + self.alerts.due();
+        let depth = self.dispatcher.backlog(&self.queue);
         self.metrics.depth.set(i64::try_from(depth).unwrap_or(i64::MAX));
         depth
     }
@@ -219,11 +197,10 @@ impl State {
     fn enqueue(&mut self, recipient: &Recipient, notification: &Arc<Notification>) -> bool {
         let Some(index) = self.outboxes.iter().position(|outbox| outbox.name == *recipient.name) else { return false };
         let outbox = &mut self.outboxes[index];
-        let protocol = outbox.protocol;
-        if !protocol.should_queue(outbox, notification, recipient, self.clock.mono()) {
+        if !outbox.dispatcher.admit(notification, recipient, self.clock.mono()) {
             return false;
         }
-        let lifetime = protocol.lifetime(notification, self.clock.wall());
+        let lifetime = outbox.protocol.lifetime(notification, self.clock.wall());
         if lifetime.is_zero() {
             outbox.on_dropped(notification, DropReason::TooOld);
             return false;
@@ -247,31 +224,18 @@ impl State {
         }
     }
 
-    pub(super) fn set_alerts(
-        &mut self,
-        route: &NotificationRoute,
-        key: (Flavor, &ObjectKey),
-        firing: &[Alert],
-        inherited: &[Alert],
-    ) {
-        let id = (key.0, key.1.clone());
+    pub(super) fn set_alerts(&mut self, route: &NotificationRoute, alerts: &Alerts<'_>) {
         for outbox in &mut self.outboxes {
-            if outbox.outbreaks.set_firing(&id, firing) {
+            let recipient = route.0.iter().find(|recipient| *recipient.name == outbox.name);
+            let subscribed = recipient.map(|recipient| recipient.alerts).unwrap_or_default();
+            if outbox.dispatcher.on_alerts(alerts, subscribed, self.clock.wall()) {
                 outbox.on_changed(None);
             }
-        }
-        for outbox in self.outboxes.iter_mut().filter(|outbox| outbox.protocol.takes_alerts()) {
-            let recipient = route.0.iter().find(|recipient| *recipient.name == outbox.name);
-            let wanted = recipient.map(|recipient| recipient.alerts).unwrap_or_default();
-            let is_wanted = |alert: &&Alert| alert.kinds.iter().any(|kind| wanted.contains(kind));
-            inherited.iter().filter(is_wanted).for_each(|alert| outbox.alerts.inherit(alert));
-            outbox.alerts.set(key, &Vec::from_iter(firing.iter().filter(is_wanted)), self.clock.wall());
-            outbox.on_changed(None);
         }
     }
 
     pub(super) fn forget_alerts(&mut self, key: (Flavor, &ObjectKey)) {
-        self.outboxes.iter_mut().for_each(|outbox| outbox.alerts.forget(key));
+        self.outboxes.iter_mut().for_each(|outbox| outbox.dispatcher.forget_alerts(key));
     }
 
     pub(super) fn faults(&mut self, index: usize) -> &mut Faults {
@@ -284,7 +248,7 @@ impl State {
 
     pub(super) fn stop_holding(&mut self) {
         for outbox in &mut self.outboxes {
-            outbox.outbreaks.stop_holding();
+            outbox.dispatcher.stop_holding();
             outbox.on_changed(None);
         }
     }
@@ -295,9 +259,7 @@ impl State {
         self.heartbeat_due = false;
         for outbox in &mut self.outboxes {
             outbox.queue = Queue::default();
-            outbox.skips = RecentSkips::new(CAPACITY);
-            outbox.outbreaks = Outbreaks::default();
-            outbox.alerts = AlertSet::default();
+            outbox.dispatcher.end_term();
             outbox.faults = Faults::default();
             outbox.update_depth();
         }
@@ -309,9 +271,8 @@ impl State {
         let now = self.clock.mono();
         self.expire(index, now);
         let outbox = &mut self.outboxes[index];
-        let protocol = outbox.protocol;
-        let batches = protocol.next_batches(outbox, now, self.clock.wall());
-        let withdrawn = std::mem::take(&mut outbox.withdrawn);
+        let batches = outbox.dispatcher.next_batches(&mut outbox.queue, now, self.clock.wall());
+        let withdrawn = outbox.queue.take_withdrawn();
         for key in &withdrawn {
             self.release(index, key);
         }
@@ -320,8 +281,7 @@ impl State {
         if !batches.is_empty() {
             return (batches, None);
         }
-        let next_plan = outbox.outbreaks.next_plan(outbox.queue.len());
-        (batches, next_plan.or_else(|| outbox.alerts.repeat_at()).or_else(|| outbox.queue.retry_at()))
+        (batches, outbox.dispatcher.ready_at(&outbox.queue))
     }
 
     /// Drops the notifications whose lifetime has passed.
@@ -339,24 +299,17 @@ impl State {
     pub(super) fn on_outcome(&mut self, index: usize, batch: &Batch, outcome: DeliveryOutcome) {
         let outbox = &mut self.outboxes[index];
         let dropped = if let DeliveryOutcome::Dropped(reason) = outcome { Some(reason) } else { None };
-        if let (Batch::Single { notification, .. }, DeliveryOutcome::Sent) = (batch, outcome) {
-            let protocol = outbox.protocol;
-            protocol.on_accepted(outbox, notification, self.clock.mono());
-        }
+        outbox.dispatcher.on_outcome(batch, outcome, self.clock.mono());
         match (batch, outcome) {
             (Batch::Single { notification, .. }, DeliveryOutcome::Retry(_)) => {
                 outbox.queue.back_off(notification, self.clock.mono());
             }
             (Batch::Single { notification, .. }, _) => self.dequeue(index, std::slice::from_ref(notification), dropped),
-            (Batch::Digest { .. }, DeliveryOutcome::Retry(_)) => {}
+            (Batch::Digest { .. } | Batch::Alerts { .. }, DeliveryOutcome::Retry(_)) => {}
             (Batch::Digest { entries, .. }, _) => {
                 for entry in entries {
-                    self.outboxes[index].outbreaks.on_settled(entry, self.clock.mono());
                     self.dequeue(index, &entry.notifications, dropped);
                 }
-            }
-            (Batch::Alerts { updates, .. }, DeliveryOutcome::Retry(_)) => {
-                updates.iter().for_each(|update| outbox.alerts.on_failed(update));
             }
             (Batch::Alerts { updates, .. }, _) => {
                 for update in updates {

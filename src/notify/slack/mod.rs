@@ -17,10 +17,12 @@ use chrono::TimeDelta;
 use serde_json::json;
 use tokio::time::Instant;
 
-pub(super) use self::outbreaks::{Entry, Outbreaks};
-use super::protocol::{Batch, Pacing, Protocol, incident_changes, is_incident_change};
-use super::queue::MAX_BACKOFF;
-use super::state::Outbox;
+pub(super) use self::outbreaks::Entry;
+use self::outbreaks::Outbreaks;
+use super::limits::RecentSkips;
+use super::protocol::{Alerts, Batch, Dispatcher, Pacing, Protocol, incident_changes, is_incident_change};
+use super::queue::{CAPACITY, MAX_BACKOFF, Queue};
+use super::state::DeliveryOutcome;
 use super::text::{self, MessageContext};
 use super::{Notice, Request};
 use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime, excerpt};
@@ -49,18 +51,67 @@ const DELETION: &str =
 
 pub(super) struct Slack;
 
-impl Protocol for Slack {
+/// What one Slack receiver has been told.
+struct Channel {
+    outbreaks: Outbreaks,
+    skips: RecentSkips,
+}
+
+impl Channel {
+    fn new() -> Self {
+        Self { outbreaks: Outbreaks::default(), skips: RecentSkips::new(CAPACITY) }
+    }
+}
+
+impl Dispatcher for Channel {
     /// Merges everything that is due into one digest, except for incident changes that later ones have replaced.
-    fn next_batches(&self, outbox: &mut Outbox, now: Instant, wall: WallTime) -> Vec<Batch> {
-        if outbox.outbreaks.next_plan(outbox.queue.len()).is_some_and(|at| now < at) {
+    fn next_batches(&mut self, queue: &mut Queue, now: Instant, wall: WallTime) -> Vec<Batch> {
+        if self.outbreaks.next_plan(queue.len()).is_some_and(|at| now < at) {
             return Vec::new();
         }
-        let merged = outbox.queue.merge_follow_ups();
-        outbox.withdraw(&merged);
-        let outdated = outbox.queue.all_outdated(|old: &Notification, later| is_outdated(old, later, wall));
-        outbox.withdraw(&outdated);
-        let entries = outbox.outbreaks.plan(outbox.queue.all(), now);
+        let merged = queue.merge_follow_ups();
+        queue.withdraw(&merged);
+        let outdated = queue.all_outdated(|old: &Notification, later| is_outdated(old, later, wall));
+        queue.withdraw(&outdated);
+        let entries = self.outbreaks.plan(queue.all(), now);
         if entries.is_empty() { Vec::new() } else { vec![Batch::Digest { entries, encode: digest }] }
+    }
+
+    fn ready_at(&self, queue: &Queue) -> Option<Instant> {
+        self.outbreaks.next_plan(queue.len())
+    }
+
+    fn backlog(&self, queue: &Queue) -> usize {
+        queue.len().saturating_sub(self.outbreaks.held())
+    }
+
+    fn admit(&mut self, notification: &Arc<Notification>, recipient: &Recipient, now: Instant) -> bool {
+        self.outbreaks.add(notification, recipient, now);
+        !self.skips.repeats(notification)
+    }
+
+    fn on_outcome(&mut self, batch: &Batch, outcome: DeliveryOutcome, now: Instant) {
+        if let (Batch::Digest { entries, .. }, DeliveryOutcome::Sent | DeliveryOutcome::Dropped(_)) = (batch, outcome) {
+            entries.iter().for_each(|entry| self.outbreaks.on_settled(entry, now));
+        }
+    }
+
+    fn on_alerts(&mut self, alerts: &Alerts<'_>, _subscribed: Kinds, _now: WallTime) -> bool {
+        self.outbreaks.set_firing(&(alerts.cronjob.0, alerts.cronjob.1.clone()), alerts.firing)
+    }
+
+    fn stop_holding(&mut self) {
+        self.outbreaks.stop_holding();
+    }
+
+    fn end_term(&mut self) {
+        *self = Self::new();
+    }
+}
+
+impl Protocol for Slack {
+    fn new_dispatcher(&self) -> Box<dyn Dispatcher> {
+        Box::new(Channel::new())
     }
 
     fn test_request(&self, sample: Notification, context: MessageContext) -> Request {
@@ -78,17 +129,6 @@ impl Protocol for Slack {
     fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
         let runs = subscribed.iter().filter(|kind| !is_incident_change(*kind)).collect();
         Recipient { runs, changes: incident_changes(subscribed), ..Recipient::of_nothing(name) }
-    }
-
-    fn should_queue(
-        &self,
-        outbox: &mut Outbox,
-        notification: &Notification,
-        recipient: &Recipient,
-        now: Instant,
-    ) -> bool {
-        outbox.outbreaks.add(notification, recipient, now);
-        !outbox.skips.repeats(notification)
     }
 
     fn max_backoff(&self) -> Duration {

@@ -65,9 +65,7 @@ async fn unsubscribing_resolves_an_alert() {
     let event = rig.event("shop/report", 1, Behind);
     rig.notifier.set_alerts(
         &NotificationRoute::default(),
-        (event.flavor, &event.cronjob),
-        &[alert(event.clone())],
-        &[],
+        &Alerts { firing: &[alert(event.clone())], ..Alerts::none((event.flavor, &event.cronjob)) },
     );
     sleep_secs(10).await;
     assert_eq!(timeline(&rig), [(0, 300), (20, 0)]);

@@ -21,7 +21,10 @@ async fn every_format_is_enough_to_act_on_and_has_the_termination_message_only_i
     for (value, asked) in [(receivers(&types), false), (with_termination_messages(&types), true)] {
         let rig = Rig::new(value);
         let event = rig.event("shop/report", 4711, Failed);
-        rig.notifier.set_alerts(&rig.route(&event), (event.flavor, &event.cronjob), &[alert(event.clone())], &[]);
+        rig.notifier.set_alerts(
+            &rig.route(&event),
+            &Alerts { firing: &[alert(event.clone())], ..Alerts::none((event.flavor, &event.cronjob)) },
+        );
         rig.submit(event);
         sleep_secs(1).await;
         for receiver in types {

@@ -204,13 +204,19 @@ impl Rig {
     fn set_alert(&self, cronjob: &str, problem: Option<NotificationKind>) {
         let event = self.event(cronjob, 1, problem.unwrap_or(Recovered));
         let alerts = Vec::from_iter(problem.map(|_| alert(event.clone())));
-        self.notifier.set_alerts(&self.route(&event), (event.flavor, &event.cronjob), &alerts, &[]);
+        self.notifier.set_alerts(
+            &self.route(&event),
+            &Alerts { firing: &alerts, ..Alerts::none((event.flavor, &event.cronjob)) },
+        );
     }
 
     /// Resolves a failure that an earlier leader has reported.
     fn resolve_inherited(&self, cronjob: &str) {
         let event = self.event(cronjob, 1, Failed);
-        self.notifier.set_alerts(&self.route(&event), (event.flavor, &event.cronjob), &[], &[alert(event.clone())]);
+        self.notifier.set_alerts(
+            &self.route(&event),
+            &Alerts { inherited: &[alert(event.clone())], ..Alerts::none((event.flavor, &event.cronjob)) },
+        );
     }
 
     fn callbacks(&self) -> usize {

@@ -8,7 +8,7 @@ use crate::controllers::CronJobScope;
 use crate::controllers::cronjob::shared::Shared;
 use crate::model::{Lapse, WallTime};
 use crate::monitor::{Sources, announcements};
-use crate::notify::Alert;
+use crate::notify::{Alert, Alerts};
 use crate::plan::CronJobObject;
 use crate::reconcile::HistoryHandle;
 
@@ -66,6 +66,6 @@ impl Shared {
         let key = (self.settings.flavor, &cronjob.key);
         // Its other alerts are left to expire, because their problems are not over.
         notifier.forget_alerts(key);
-        notifier.set_alerts(&route, key, &[alert], &[]);
+        notifier.set_alerts(&route, &Alerts { firing: &[alert], ..Alerts::none(key) });
     }
 }

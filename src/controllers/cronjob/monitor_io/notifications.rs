@@ -14,7 +14,7 @@ use crate::model::{
     RunKey, Uid, WallTime,
 };
 use crate::monitor::{Monitor, Sources, announcements};
-use crate::notify::Alert;
+use crate::notify::{Alert, Alerts};
 use crate::plan::CronJobObject;
 use crate::reconcile::HistoryHandle;
 
@@ -129,12 +129,8 @@ impl Shared {
         // The previous leader may have fired the alerts of the stored incident.
         let inherited = stored.conditions().filter(|condition| previous.is_none() && condition.is_open(now));
         let inherited = inherited.map(|condition| alert(condition, condition.health, condition.run.clone()));
-        notifier.set_alerts(
-            &route,
-            (self.settings.flavor, &base.key),
-            &Vec::from_iter(firing),
-            &Vec::from_iter(inherited),
-        );
+        let (firing, inherited) = (&Vec::from_iter(firing), &Vec::from_iter(inherited));
+        notifier.set_alerts(&route, &Alerts { cronjob: (self.settings.flavor, &base.key), firing, inherited });
 
         let unended: Vec<_> = history.incident().conditions().filter(|condition| condition.ended.is_none()).collect();
         let to = awaiting_end(&route, &unended);
@@ -165,6 +161,6 @@ impl Shared {
         if !self.cronjobs.has_synced() {
             return notifier.forget_alerts(key);
         }
-        notifier.set_alerts(&NotificationRoute::default(), key, &[], &[]);
+        notifier.set_alerts(&NotificationRoute::default(), &Alerts::none(key));
     }
 }
