@@ -15,12 +15,18 @@ pub(super) fn masked(text: &str, mask: &Mask, variables: &[Box<str>]) -> String 
     if text.is_empty() {
         return String::new();
     }
-    let mut lines = Vec::new();
+    let (mut result, mut ranges) = (String::new(), Vec::new());
     for line in text.lines() {
         let record = record::flattened(line);
-        lines.extend(record.as_deref().unwrap_or(line).split(['\n', '\r']).map(plain));
+        let shown = Vec::from_iter(record.as_deref().unwrap_or(line).split(['\n', '\r']).map(plain)).join("\n");
+        if shown != line {
+            let matches = mask.matches_of_raw(line, &shown).into_iter();
+            ranges.extend(matches.map(|range| result.len() + range.start..result.len() + range.end));
+        }
+        result = result + &shown + "\n";
     }
-    mask.apply(&lines.join("\n"), variables)
+    result.pop();
+    mask.apply_with(&result, variables, ranges)
 }
 
 /// Strips escape sequences and control characters. It works on one line, so that an unterminated sequence cannot
@@ -84,6 +90,21 @@ mod tests {
         let record = json!({"message": "import stopped", "context": context, "level": 400, "level_name": "ERROR"});
         let expected = r#"ERROR import stopped context.exception.message="no route" context.db.host=db context.db.password="***" level=400"#;
         assert_eq!(of(&record.to_string()).as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn a_pattern_that_matches_the_raw_line_adds_to_the_masking() {
+        let line = r#"{"level":"error","msg":"refused","iban":"XX00 \u00e9\"12","card":4711,"password":"sunshine"}"#;
+        for (pattern, hidden) in [
+            (r#""iban":"(?<secret>.+?12)""#, "12"),
+            (r#""iban": ?"[^"]+""#, "XX00"),
+            (r#""card":\d+"#, "4711"),
+            (r#""password":"#, "sunshine"),
+        ] {
+            let output = masked(&format!("earlier\n{line}\nlater"), &Mask::new(&[pattern.to_owned()]).0, &[]);
+            assert!(!output.contains(hidden) && !output.contains("sunshine"), "{pattern}: {output}");
+            assert!(output.starts_with("earlier\n") && output.ends_with("\nlater"), "{pattern}: {output}");
+        }
     }
 
     #[test]

@@ -5,13 +5,16 @@
 
 mod commands;
 mod names;
+mod rewritten;
 mod rules;
 mod shape;
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use regex::{Regex, RegexBuilder};
+use regex::bytes::{Regex, RegexBuilder};
+
+use crate::util::pattern::whole_characters;
 
 const MASKED: &str = "***";
 const MOST_PATTERNS: usize = 50;
@@ -65,11 +68,16 @@ impl Mask {
 
     /// Masks `text`. `variables` are the names of the environment variables that the Pod fills from Secrets.
     pub(crate) fn apply(&self, text: &str, variables: &[Box<str>]) -> String {
+        self.apply_with(text, variables, Vec::new())
+    }
+
+    /// Like [`Self::apply`], and also masks `ranges`.
+    pub(crate) fn apply_with(&self, text: &str, variables: &[Box<str>], mut ranges: Vec<Range<usize>>) -> String {
         let values = names::values(text, variables);
         let mut secrets = rules::secrets(text);
         secrets.extend(values.iter().filter(|value| value.is_credential).map(|value| value.range.clone()));
 
-        let mut ranges = repetitions(text, &secrets);
+        ranges.extend(repetitions(text, &secrets));
         ranges.extend(secrets);
         ranges.extend(values.into_iter().map(|value| value.range));
         ranges.extend(rules::url_parts(text));
@@ -89,8 +97,10 @@ impl Mask {
     fn matches(&self, text: &str) -> Vec<Range<usize>> {
         let mut ranges = Vec::new();
         for pattern in self.patterns.iter() {
-            for groups in pattern.captures_iter(text) {
-                ranges.extend(groups.name(SECRET_GROUP).or(groups.get(0)).map(|found| found.range()));
+            for groups in pattern.captures_iter(text.as_bytes()) {
+                ranges.extend(
+                    groups.name(SECRET_GROUP).or(groups.get(0)).map(|found| whole_characters(text, found.range())),
+                );
             }
         }
         ranges
@@ -104,8 +114,10 @@ fn compile(pattern: &str) -> Result<Regex, MaskProblem> {
         _ => {}
     }
     let mut builder = RegexBuilder::new(pattern);
-    let regex = builder.multi_line(true).size_limit(PATTERN_BYTES).build().map_err(|_| MaskProblem::TooLarge)?;
-    if regex.is_match("") { Err(MaskProblem::MatchesEmpty) } else { Ok(regex) }
+    builder.multi_line(true).size_limit(PATTERN_BYTES);
+    // Each `\w` takes 50 KB with the letters of all scripts, and tokens are ASCII.
+    let regex = builder.build().or_else(|_| builder.unicode(false).build()).map_err(|_| MaskProblem::TooLarge)?;
+    if regex.is_match(b"") { Err(MaskProblem::MatchesEmpty) } else { Ok(regex) }
 }
 
 /// Where the `secrets` occur again. A program often repeats a value in an error message without its name.

@@ -75,6 +75,11 @@ static NOT_A_VALUE: Pattern =
 /// What may precede a name whose value fills the rest of its line, as in the output of `env` or in YAML.
 static LINE_START: Pattern = Pattern::new(r"(?:\A|\n) [\x20\t<>+*-]* (?:export\x20)? \z");
 
+/// What follows the name of a Secret that does not exist.
+static NOT_FOUND: Pattern = Pattern::new(r#"\A [\\'"]* \x20 not \x20 found \b"#);
+/// A value is judged by its start, so that a text without spaces does not take quadratic time.
+const JUDGED_BYTES: usize = 256;
+
 /// A value that is masked.
 pub(super) struct NamedValue {
     pub(super) range: Range<usize>,
@@ -173,13 +178,23 @@ fn value_after(text: &str, name: &Range<usize>, strength: Strength) -> Option<Ra
     if NOT_A_VALUE.is_match(value) || strength == Strength::Ambiguous && !is_value_of_ambiguous_name(value) {
         return None;
     }
-    match separator {
+    let is_missing_object = name_text.to_ascii_lowercase().trim_end_matches('s').ends_with("secret")
+        && !value.contains(char::is_uppercase)
+        && NOT_FOUND.is_match(&text[range.end..]);
+    let mut masked = match separator {
+        Separator::Prose if is_missing_object => None,
+        // The shell's message for `${NAME:?required}`.
+        Separator::Label if value == "required" && !is_quoted => None,
         Separator::Option => (!value.starts_with('-')).then_some(range),
         Separator::Prose => is_value_in_prose(name_text, value, is_quoted).then_some(range),
         Separator::Label if is_error_code(name_text) && !shape::is_token_like(value) => None,
         Separator::Label | Separator::Assignment if is_quoted => Some(range),
         Separator::Label | Separator::Assignment => whole_bare_value(text, name, separator, range),
+    }?;
+    if !is_quoted && value.len() >= JUDGED_BYTES {
+        masked.end = masked.end.max(start + BARE.find(&text[start..])?.end);
     }
+    Some(masked)
 }
 
 /// What follows the name at `name`, and where its value would begin.
@@ -221,15 +236,13 @@ fn is_error_code(name: &str) -> bool {
     first_error_word(&words(name).join(" ")).is_some()
 }
 
+/// The value without quotes at `start`, up to [`JUDGED_BYTES`].
 fn bare_value(text: &str, start: usize) -> Option<Range<usize>> {
-    // The search is limited, so that a text without spaces does not take quadratic time.
-    let window = &text[whole_characters(text, start..start + 256)];
+    let window = &text[whole_characters(text, start..start + JUDGED_BYTES)];
     let word = &window[BARE.find(window)?];
-    let length = match NEXT_FIELD.find(word) {
-        Some(next) => next.start,
-        None if word.len() == window.len() => BARE.find(&text[start..])?.end,
-        None => word.len(),
-    };
+    // Punctuation at the edge of the window does not end the value.
+    let next_field = NEXT_FIELD.find(word).filter(|next| next.end < JUDGED_BYTES);
+    let length = next_field.map_or(word.len(), |next| next.start);
     (length > 0).then_some(start..start + length)
 }
 

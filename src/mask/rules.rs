@@ -69,8 +69,12 @@ fn is_unusual(value: &str) -> bool {
     !shape::is_ordinary(value.trim_end_matches('.'))
 }
 
+fn is_token_but_no_name(value: &str) -> bool {
+    shape::is_token_like(value) && !shape::is_camel_case(value.trim_end_matches(['.', ';']))
+}
+
 fn is_token_but_no_id(value: &str) -> bool {
-    shape::is_token_like(value) && !value.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
+    is_token_but_no_name(value) && !value.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
 }
 
 /// The secrets in `text` that are the same wherever else they occur.
@@ -105,7 +109,7 @@ fn token_segments(url: &str) -> Vec<Range<usize>> {
         let range = start..start + segment.len();
         start = range.end + 1;
         let is_hook_token = range.end > hook_end && segment.len() >= 8 && !shape::is_ordinary(segment);
-        if range.start > host_start && (is_hook_token || shape::is_token_like(segment)) {
+        if range.start > host_start && (is_hook_token || is_token_but_no_name(segment)) {
             tokens.push(range);
         }
     }

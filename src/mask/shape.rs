@@ -36,6 +36,18 @@ pub(super) fn is_token_like(segment: &str) -> bool {
     UUID.is_match(segment) || has_all_classes && changes_of_class(segment) >= 3 || words.any(is_unreadable)
 }
 
+/// Whether `value` consists of words in camel case, such as `CreateDBSnapshot` or `ListObjectsV2`.
+pub(super) fn is_camel_case(value: &str) -> bool {
+    static CAMEL_CASE: Pattern = Pattern::new(r"\A [a-z]* (?: (?:[A-Z]{1,4}\d?)? [A-Z][a-z]+ )+ (?:[A-Z]{1,4}\d?)? \z");
+    static WORD: Pattern = Pattern::new(r"[A-Z]?[a-z]+");
+    let words = Vec::from_iter(WORD.find_all(value).map(|word| value[word].to_ascii_lowercase()));
+    let unpronounceable = words.iter().filter(|word| !word.contains(['a', 'e', 'i', 'o', 'u', 'y'])).count();
+    let letters: usize = words.iter().map(String::len).sum();
+    let vowels = value.to_ascii_lowercase().matches(['a', 'e', 'i', 'o', 'u', 'y']).count();
+    let has_long_words = letters >= 4 * words.len() && letters * 3 >= value.len() * 2;
+    CAMEL_CASE.is_match(value) && has_long_words && unpronounceable * 3 <= words.len() && vowels * 4 >= letters
+}
+
 /// Whether a long run of letters and digits is random. An identifier in camel case changes its class far less often.
 pub(super) fn is_random(run: &str) -> bool {
     let count = |class: fn(&u8) -> bool| run.bytes().filter(class).count();

@@ -178,11 +178,44 @@ fn a_pattern_masks_its_match_or_its_group_named_secret() {
 
 #[test]
 fn each_invalid_pattern_is_reported_without_its_text() {
-    let (mask, problems) = Mask::new(&["sunshine(", "a*", r"\w{900}", "ok"].map(str::to_owned));
+    let (mask, problems) = Mask::new(&["sunshine(", "a*", r"\p{L}{900}", "ok"].map(str::to_owned));
     let invalid = MaskProblem::Invalid("unclosed group".to_owned());
     assert_eq!(problems, [(0, invalid), (1, MaskProblem::MatchesEmpty), (2, MaskProblem::TooLarge)]);
     assert_eq!(mask.apply("ok", &[]), MASKED);
     assert_eq!(Mask::new(&vec!["a".to_owned(); 51]).1, [(50, MaskProblem::TooMany)]);
+}
+
+#[test]
+fn names_stay_readable_unless_they_stand_where_a_secret_does() {
+    let names = [
+        "not authorized to perform: sts:AssumeRoleWithWebIdentity",
+        "denied: rds:CreateDBSnapshot and s3:ListObjectsV2 on shop",
+        "404 for http://erp.example/odata/SalesInvoiceHeaders",
+        r#"secrets "s3-backup" not found"#,
+        "sh: DB_PASSWORD: required",
+    ];
+    assert_masked(&names.map(|message| (message, message)));
+    assert_masked(&[
+        ("password=CorrectHorseBatteryStaple", "password=***"),
+        ("key=CorrectHorseBatteryStaple", "key=***"),
+        ("https://hooks.example/CorrectHorseBatteryStaple", "https://hooks.example/***"),
+        ("https://chat.example/xKqwPzrtLmnbVcxsQwrt", "https://chat.example/***"),
+        ("token made-up-1 not found", "token *** not found"),
+        ("DB_PASSWORD=required", "DB_PASSWORD=***"),
+    ]);
+}
+
+#[test]
+fn a_long_value_is_masked_to_its_end() {
+    for length in 250..260 {
+        assert_eq!(masked(&format!("with token={}.{} x", "a".repeat(length), "b".repeat(900))), "with token=*** x");
+    }
+}
+
+#[test]
+fn an_everyday_pattern_for_a_token_is_accepted() {
+    let (mask, problems) = Mask::new(&[r"acme_\w{32}".to_owned()]);
+    assert_eq!((mask.apply(&format!("é acme_{} é", "a".repeat(32)), &[]), problems), ("é *** é".to_owned(), vec![]));
 }
 
 proptest! {
