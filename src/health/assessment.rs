@@ -111,7 +111,7 @@ impl HealthReason {
         }
     }
 
-    pub(super) fn about(health: Health, message: impl Into<String>, run: &Run) -> Self {
+    pub(crate) fn about(health: Health, message: impl Into<String>, run: &Run) -> Self {
         // Deleting a stuck Job is no new problem.
         let failed_at = if run.was_deleted_stuck() { None } else { run.ended() };
         Self {

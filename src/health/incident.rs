@@ -10,8 +10,8 @@ use chrono::{SubsecRound, TimeDelta};
 use super::results::FLAPS_WITHIN;
 use super::{Assessment, ConditionState, GRACE, HealthReason};
 use crate::model::{
-    Announcement, Health, History, Incident, IncidentCondition, NotificationKind, NotificationRoute, RunKey, Stuck,
-    WallTime, earlier_of,
+    Announcement, FailureKind, Health, History, Incident, IncidentCondition, NotificationKind, NotificationRoute,
+    RunKey, Stuck, WallTime, earlier_of,
 };
 
 /// The shortest time between two notifications to one receiver about an open condition.
@@ -428,9 +428,14 @@ fn stuck_run(reason: &HealthReason) -> Stuck {
 }
 
 /// Ignores the message, because its wording changes with each retry of the kubelet.
-fn is_same_problem(one: &Stuck, other: &Stuck) -> bool {
-    let kind = |stuck: &Stuck| stuck.cause.as_ref().map(|cause| cause.kind);
-    one.job == other.job && one.is_lapse() == other.is_lapse() && kind(one) == kind(other)
+fn is_same_problem(stored: &Stuck, current: &Stuck) -> bool {
+    // An obstacle is out of sight between the deletion of its Pod and the next attempt.
+    let is_between_attempts = stored.since == current.since
+        && stored.kind().is_some_and(FailureKind::is_obstacle)
+        && matches!(current.kind(), None | Some(FailureKind::PodDeleted));
+    stored.job == current.job
+        && stored.is_lapse() == current.is_lapse()
+        && (stored.kind() == current.kind() || is_between_attempts)
 }
 
 /// Whether the log that `stored` lacks has been read since.

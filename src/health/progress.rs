@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 
 use super::{Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
 use crate::diagnosis::{PodAttempt, PodStage};
-use crate::model::{FailureKind, Health, JobObject, JobState, WallTime, later_of};
+use crate::model::{FailureKind, Health, JobObject, JobState, Stuck, WallTime, later_of};
 
 /// The limit for an obstacle that usually needs a user to act. It is not zero, because many clear within seconds.
 const PERSON_NEEDED_AFTER: TimeDelta = TimeDelta::seconds(45);
@@ -24,6 +24,8 @@ const HUNG_AFTER: TimeDelta = TimeDelta::hours(1);
 const HUNG_FACTOR: i32 = 10;
 /// How many successful runs are needed to know the usual duration.
 const FEWEST_SUCCESSES: usize = 3;
+/// With fewer, this takes the place of [`HUNG_AFTER`].
+const SURELY_HUNG_AFTER: TimeDelta = TimeDelta::days(1);
 /// Runs pile up if this many are active and none of them ends.
 const PILE: usize = 3;
 
@@ -98,6 +100,26 @@ impl Active<'_> {
         self.run.cause.as_ref().is_some_and(|cause| cause.kind != FailureKind::PodDeleted)
             && self.pods.is_some()
             && self.pods().all(|pod| pod.stage != PodStage::Started || pod.is_deleting())
+    }
+
+    fn is_suspended(&self) -> bool {
+        self.job.is_some_and(|job| job.state() == Some(JobState::Held) && !job.is_queued())
+    }
+
+    /// Whether the Job was `stuck` before a container could start, and none has started since.
+    fn has_yet_to_start(&self, stuck: &Stuck) -> bool {
+        let is_running = self.state() == Some(JobState::Running)
+            || self.pods().any(|pod| pod.stage == PodStage::Started && !pod.is_deleting());
+        let was_starting = match stuck.kind() {
+            // The Job may have been stuck for a Pod that did not end, whose replacement has long been running.
+            None | Some(FailureKind::PodDeleted) => !is_running,
+            Some(kind) => kind.is_obstacle(),
+        };
+        let has_started = |pod: &Arc<PodAttempt>| {
+            let last_sign = pod.running_since().max(pod.ended);
+            !pod.is_deleting() && pod.stage >= PodStage::Started && (last_sign.is_none() || last_sign >= stuck.since)
+        };
+        was_starting && !self.is_suspended() && !self.pods().any(has_started)
     }
 
     /// Whether the Job has no Pod, and none has failed.
@@ -203,8 +225,8 @@ impl Facts<'_> {
         } else if active.pods.is_none() {
             stored.cause.is_some() || active.state() == Some(JobState::NotReady)
         } else {
-            // This happens when a user resumes an aborted Volcano Job, for example.
-            stored.cause.is_some() && active.waits_after_failure()
+            // This happens when a user resumes an aborted Volcano Job, or deletes the stuck Pod.
+            stored.cause.is_some() && active.waits_after_failure() || active.has_yet_to_start(stored)
         };
         if !is_still_stuck {
             return None;
@@ -261,8 +283,7 @@ impl Facts<'_> {
     fn run_limit(&self, active: &Active<'_>) -> Option<Limit> {
         let policy = self.cronjob.policy();
         let job = active.job?;
-        let is_suspended = job.state() == Some(JobState::Held) && !job.is_queued();
-        if is_suspended {
+        if active.is_suspended() {
             return None;
         }
         if let Some(max_duration) = policy.max_duration {
@@ -274,12 +295,13 @@ impl Facts<'_> {
             let why = format!("The run exceeds max-duration ({})", text::duration(max_duration.num_seconds()));
             return Some(Limit::at(end, why));
         }
-        if policy.succeed_within.is_some() || job.is_queued() || self.durations().count() < FEWEST_SUCCESSES {
+        if policy.succeed_within.is_some() || job.is_queued() {
             return None;
         }
         let usual = self.longest_success()?;
         let started = job.start_time.unwrap_or(active.run.created());
-        let end = started.checked_add_signed(HUNG_AFTER.max(usual * HUNG_FACTOR))?;
+        let at_least = if self.durations().count() < FEWEST_SUCCESSES { SURELY_HUNG_AFTER } else { HUNG_AFTER };
+        let end = started.checked_add_signed(at_least.max(usual * HUNG_FACTOR))?;
         Some(Limit::at(end, format!("The run does not end; recent runs took {}", text::duration(usual.num_seconds()))))
     }
 

@@ -5,7 +5,9 @@
 
 use chrono::TimeDelta;
 
-use super::{ConditionState, Facts, GRACE, HealthReason, Run, RunOutcome, RunSource, Stop, Timer, text};
+use super::{
+    ConditionState, Facts, GRACE, HealthReason, QUEUE_SHOWN_AFTER, Run, RunOutcome, RunSource, Stop, Timer, text,
+};
 use crate::model::{Health, IncidentCondition, NotificationKind, Policy, Reason, WallTime};
 
 /// A problem flaps if it returns within this time after it ended.
@@ -103,8 +105,11 @@ impl Facts<'_> {
             // The next run has replaced that one in the status, and has yet to show that the problem is over.
             None => {
                 let stored = self.history().incident().problem.as_ref();
-                let stored = stored.filter(|stored| stored.ended.is_none() && stored.health == Health::Failing)?;
-                HealthReason::new(Health::Failing, "", stored.run.at)
+                let at = match stored {
+                    Some(stored) if stored.ended.is_none() && stored.health == Health::Failing => stored.run.at,
+                    _ => self.run_before_active(since)?,
+                };
+                HealthReason::new(Health::Failing, "", at)
             }
         };
         let second_run = self.pending_runs.ok()?.times_after(since).nth(1)?;
@@ -117,6 +122,24 @@ impl Facts<'_> {
         };
         let message = message + ", although runs have started. Their Jobs are deleted";
         Some(HealthReason { message, cause: Some("NoSuccess".to_owned()), ..reason })
+    }
+
+    /// The scheduled time before the oldest active run, unless something suggests that no run started from `since` on.
+    fn run_before_active(&self, since: WallTime) -> Option<WallTime> {
+        let oldest = self.active.iter().find(|active| active.run.request.is_none())?;
+        let history = self.history();
+        let resumed = history.reports.suspension.and_then(|suspension| suspension.until);
+        let skipped = self.scheduled().find(|run| run.outcome == RunOutcome::Skipped).map(Run::last_time);
+        if resumed.max(skipped).max(history.edited_at()) > Some(since) {
+            return None;
+        }
+        // Without a history, only a late start shows the end of a suspension or an edit of the schedule.
+        let is_late = oldest.run.created() > oldest.run.scheduled_time + QUEUE_SHOWN_AFTER;
+        let has_failed_pod = oldest.job?.progress.as_ref()?.failed_pods > 0;
+        if is_late && !has_failed_pod && oldest.run.cause.is_none() {
+            return None;
+        }
+        self.plan.needed_for(oldest.run.scheduled_time - TimeDelta::seconds(1))
     }
 
     /// The newest run, if another controller has missed it. That controller records no skips, and it gets [`GRACE`] in

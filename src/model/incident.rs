@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::run::named;
-use super::{Diagnosis, Kinds, NotificationKind, RunKey, WallTime};
+use super::{Diagnosis, FailureKind, Kinds, NotificationKind, RunKey, WallTime};
 
 named! {
     /// The health of a CronJob. The most urgent state comes first.
@@ -121,6 +121,10 @@ pub(crate) struct SuccessClock {
 }
 
 impl Stuck {
+    pub(crate) fn kind(&self) -> Option<FailureKind> {
+        self.cause.as_ref().map(|cause| cause.kind)
+    }
+
     /// Whether it stands for a lapse of the adoption.
     pub(crate) fn is_lapse(&self) -> bool {
         self.job.is_none() && self.since.is_some()

@@ -2,6 +2,7 @@
 //! and advice. Times without a date are on 2026-03-02, in UTC.
 
 mod recordings;
+mod recoveries;
 mod waiting;
 
 use std::sync::Arc;
@@ -61,6 +62,11 @@ impl Case {
         self
     }
 
+    fn last_success(mut self, time: &str) -> Self {
+        self.cronjob["status"]["lastSuccessfulTime"] = json!(at(time));
+        self
+    }
+
     fn history(self, runs: Value) -> Self {
         self.annotated("history", &json!({"v": 1, "uid": "u", "runs": runs}).to_string())
     }
@@ -116,20 +122,20 @@ fn skipped(first: &str, last: &str, reason: &str) -> Value {
 #[test]
 fn health_follows_from_the_newest_runs_and_the_configuration() {
     let succeeded = || Case::built_in().job("08:00", Some(("Complete", "08:05")));
-    let forbid = || Case::built_in().spec("concurrencyPolicy", "Forbid").job("08:00", None);
+    let forbid = || Case::built_in().last_success("06:05").spec("concurrencyPolicy", "Forbid").job("08:00", None);
     let with_status = |status: Value| {
         let mut case = forbid();
         case.jobs[0]["status"] = status;
         case
     };
-    let replacing = || forbid().spec("concurrencyPolicy", "Replace");
+    let replacing = || Case::built_in().spec("concurrencyPolicy", "Replace").job("08:00", None);
     let piling = || Case::built_in().job("06:00", None).job("07:00", None).job("08:00", None);
     let cases = [
         (with_status(json!({"active": 1, "ready": 0})), "08:01", Health::Healthy),
         (with_status(json!({"active": 1, "ready": 0})), "08:03", Health::Unknown),
         (with_status(json!({"active": 1, "ready": 0})), "08:06", Health::Unknown),
         (with_status(json!({"failed": 2})), "08:06", Health::Healthy),
-        (Case::built_in().job("07:00", None).job("08:00", None), "08:30", Health::Healthy),
+        (Case::built_in().last_success("06:05").job("07:00", None).job("08:00", None), "08:30", Health::Healthy),
         (piling(), "08:30", Health::Blocked),
         (piling().job("03:00", Some(("Complete", "05:40"))), "08:30", Health::Healthy),
         (with_status(json!({})), "08:06", Health::Blocked),
@@ -327,7 +333,7 @@ fn a_pod_says_why_its_job_failed_and_logs_are_suggested_only_while_it_exists() {
 
 #[test]
 fn a_pod_that_cannot_start_is_blocked_within_a_minute_and_a_working_init_container_is_not() {
-    let mut case = Case::built_in().job("08:00", None);
+    let mut case = Case::built_in().last_success("07:05").job("08:00", None);
     case.jobs[0]["status"] = json!({"active": 1, "ready": 0});
     let waiting = |reason: &str| pod_in("Pending", "containerStatuses", json!({"waiting": {"reason": reason}}));
     let init = pod_in("Pending", "initContainerStatuses", json!({"running": {"startedAt": at("08:00")}}));

@@ -72,16 +72,24 @@ impl Shared {
         let mut jobs = self.jobs_of(cronjob);
         jobs.sort_by_key(|job| job.creation_time);
         let newest_finished = jobs.iter().rfind(|job| job.finish.is_some()).map(|job| job.uid.clone());
-        let may_have_failure = |job: &&Arc<JobObject>| !job.succeeded && self.monitor_io.pods.may_hold_up(&job.uid);
+        let oldest_active = jobs.iter().find(|job| job.finish.is_none()).map(|job| job.uid.clone());
+        let may_be_in_alert = |job: &JobObject| {
+            [&newest_finished, &oldest_active].into_iter().flatten().any(|uid| *uid == job.uid)
+                || cronjob.history.get().stuck(&job.key.name).is_some()
+        };
+        jobs.retain(|job| !job.succeeded && self.monitor_io.pods.may_hold_up(&job.uid));
+        // The Jobs that an alert can be about stay, and the newest of the others.
+        jobs.sort_by_key(|job| may_be_in_alert(job));
+        let mut jobs = jobs.split_off(jobs.len().saturating_sub(History::KEPT));
+        jobs.sort_by_key(|job| job.creation_time);
         let mut containers = Vec::new();
-        for job in jobs.iter().rev().filter(may_have_failure).take(History::KEPT) {
+        for job in &jobs {
             let Some(container) = self.findings(job).failed_container(job) else { continue };
             let is_newest = Some(&job.uid) == newest_finished.as_ref();
             if job.finish.is_none() || is_newest || now - container.failed_at < RECENT {
                 containers.push(container);
             }
         }
-        containers.reverse();
         containers
     }
 

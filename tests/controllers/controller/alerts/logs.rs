@@ -196,3 +196,34 @@ async fn the_hanging_logs_of_one_namespace_cost_another_no_line_and_delay_no_run
     assert_eq!(scene.world.created("batch"), 121);
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_job_of_the_alert_is_read_although_ten_newer_ones_have_failed_attempts() {
+    let mut scene = Scene::without_jobs(Mode::Adopted, BATCH, BATCH.cronjob(MINUTELY, "1h", json!({}))).await;
+    scene.world.run_options.read_logs = true;
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:11:05").await;
+    scene.world.kill().await;
+    create_pod(&scene.world, BATCH, "Failed", exited(1, "08:11:05")).await;
+    let pods = cronjob_controller::sandbox::resources::find("", "v1", "pods").unwrap();
+    let (mut pod, jobs) =
+        (scene.world.sandbox.get(pods, "default", "p").unwrap(), scene.world.list(BATCH.jobs()).await);
+    for job in jobs.iter().map(|job| &job["metadata"]) {
+        let name = job["name"].as_str().unwrap();
+        let owner =
+            json!({"apiVersion": "batch/v1", "kind": "Job", "name": name, "uid": job["uid"], "controller": true});
+        pod["metadata"] = json!({"name": name, "labels": {"job-name": name}, "ownerReferences": [owner]});
+        let path = "/api/v1/namespaces/default/pods";
+        scene.world.request(Method::POST, path, &pod).await.unwrap();
+        let status = json!({"status": pod["status"]});
+        scene.world.request(Method::PATCH, &format!("{path}/{name}/status"), &status).await.unwrap();
+        scene.world.sandbox.set_log("default", name, "main", LOG);
+    }
+    scene.world.finish("default", jobs[0]["metadata"]["name"].as_str().unwrap(), "Failed").await;
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:11:50").await;
+    let failure = scene.bodies("cloudevents").into_iter().find(|event| event["data"]["kind"] == "failed").unwrap();
+    assert!(failure.to_string().contains(LINE), "{failure}");
+    assert_eq!(scene.log_reads(), 10);
+    scene.end().await;
+}
