@@ -6,7 +6,7 @@
 use std::cell::Cell;
 use std::ffi::OsString;
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 
 use anstyle::{AnsiColor, Style};
 use tabwriter::TabWriter;
@@ -54,6 +54,13 @@ fn ignore_closed_pipe(result: io::Result<()>) -> io::Result<()> {
 /// Writes one line to standard error, so that it stays out of piped output.
 pub(super) fn note(text: impl Display) {
     to_stderr(&format!("{}\n", escape::line(&text.to_string())));
+}
+
+/// Shows `text` in place of the last progress, if standard error is a terminal. The empty text removes it.
+pub(super) fn progress(text: &str) {
+    if io::stderr().is_terminal() {
+        let _unwritten = write!(io::stderr(), "\r{:40}\r", escape::line(text));
+    }
 }
 
 /// Writes exactly one line to standard output.

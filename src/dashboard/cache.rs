@@ -13,6 +13,7 @@ use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
 use crate::client::{Leader, find_leader};
 use crate::cluster::Cached;
+use crate::mask::Mask;
 use crate::model::{Adoption, Flavor, JobObject, ObjectKey, WallTime};
 use crate::plan::{CALENDAR_LABEL, Calendar};
 use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Links, read_settings};
@@ -29,6 +30,8 @@ pub(super) struct Cache {
     leader: Mutex<Option<Leader>>,
     /// The URL templates for links to log stores and runbooks, or the error that makes them unusable.
     links: Mutex<Result<Links, String>>,
+    /// The administrator's masking patterns, once they are known. No log is read for the overview before that.
+    mask: Mutex<Option<Mask>>,
 }
 
 /// The objects of one API, in one namespace or in all.
@@ -74,7 +77,7 @@ impl Cache {
                 });
             }
         }
-        Self { partitions, leader: Mutex::default(), links: Mutex::new(Ok(Links::default())) }
+        Self { partitions, leader: Mutex::default(), links: Mutex::new(Ok(Links::default())), mask: Mutex::default() }
     }
 
     /// Keeps checking that the API server responds; a 4xx status counts as a response. The watches cannot show that,
@@ -104,14 +107,21 @@ impl Cache {
         }
     }
 
-    /// Keeps `links` up to date. It polls instead of watching, so that the user needs only the `get` permission on the
+    /// Keeps `links` and `mask` up to date. It polls, so that the user needs only the `get` permission on the
     /// controller's ConfigMap.
     pub(super) async fn poll_links(&self, options: &DashboardOptions) {
         loop {
             let settings = read_settings(&options.client, options.lease.as_ref()).await;
+            if let Ok(settings) = &settings {
+                *self.mask.lock() = Some(settings.mask.clone());
+            }
             *self.links() = settings.map(|settings| settings.links).map_err(|error| format!("{error:#}"));
             tokio::time::sleep(LINKS_INTERVAL).await;
         }
+    }
+
+    pub(super) fn mask(&self) -> Option<Mask> {
+        self.mask.lock().clone()
     }
 
     pub(super) fn links(&self) -> MutexGuard<'_, Result<Links, String>> {

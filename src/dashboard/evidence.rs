@@ -10,14 +10,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::SetOnce;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::DashboardOptions;
 use super::app::App;
 use super::tasks::Tasks;
+use crate::client::Client;
+use crate::mask::Mask;
 use crate::model::{JobObject, Uid};
 use crate::query::logs::Pods;
-use crate::query::{AsOf, CronJobSnapshot, Evidence};
+use crate::query::{AsOf, CronJobSnapshot, Evidence, Outputs, Problem};
 use crate::util::lock::Mutex;
 
 /// For how long after the start of a read a page waits for its result.
@@ -31,6 +33,9 @@ pub(super) struct EvidenceCache {
     overview: Reads<(), Evidence>,
     cronjobs: Reads<Uid, Evidence>,
     jobs: Reads<Uid, JobEvidence>,
+    /// The background reads that fill `outputs`.
+    logs: Reads<(), ()>,
+    outputs: Arc<Outputs>,
 }
 
 /// What is read for the Job that a CronJob's page shows.
@@ -42,7 +47,13 @@ pub(super) struct JobEvidence {
 
 impl EvidenceCache {
     pub(super) fn new(tasks: &Tasks) -> Self {
-        Self { overview: Reads::new(tasks), cronjobs: Reads::new(tasks), jobs: Reads::new(tasks) }
+        Self {
+            overview: Reads::new(tasks),
+            cronjobs: Reads::new(tasks),
+            jobs: Reads::new(tasks),
+            logs: Reads::new(tasks),
+            outputs: Arc::default(),
+        }
     }
 
     /// The evidence for the overview. It covers only the CronJobs whose run history does not store the causes already.
@@ -51,6 +62,16 @@ impl EvidenceCache {
             let as_of = AsOf { now: app.options.now(), local: app.options.local };
             Evidence::read_many(&app.options.client, &all_snapshots(&app), as_of).await
         })
+    }
+
+    /// Gives `problems` the outputs that are known, and starts to read the others. No page waits for them.
+    pub(super) fn add_outputs(&self, options: &DashboardOptions, mask: Mask, problems: Vec<&mut Problem>) {
+        let wanted = Vec::from_iter(problems.iter().map(|problem| Problem::clone(problem)));
+        problems.into_iter().for_each(|problem| self.outputs.fill(problem, &mask));
+        let (outputs, client, now) = (self.outputs.clone(), Client { mask, ..options.client.clone() }, options.now());
+        // It ends before it is forgotten, so that no two run at once.
+        let read = async move { _ = timeout(FORGET_AFTER / 2, outputs.read(&client, &wanted, now)).await };
+        self.logs.get(options.clock.mono(), (), "", read);
     }
 
     pub(super) fn of_cronjob(&self, app: &Arc<App>, snapshot: &CronJobSnapshot) -> Arc<Read<Evidence>> {

@@ -18,7 +18,9 @@ use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
-use crate::query::{AsOf, CronJobSnapshot, CronJobSummary, Evidence, PastDays, starts_per_minute};
+use crate::query::{
+    AsOf, CauseGroup, CronJobSnapshot, CronJobSummary, Evidence, PastDays, group_by_cause, starts_per_minute,
+};
 use crate::schedule::Zone;
 
 const PAGE_SIZE: usize = 50;
@@ -45,8 +47,8 @@ struct Overview<'a> {
     days: Option<DayChart>,
     /// The number of CronJobs that match all filters, on all pages.
     matches: usize,
-    /// The rows of the current page, each with its recent runs.
-    rows: Vec<(&'a Row, Strip)>,
+    /// The rows of the current page, each with its group and its recent runs.
+    rows: Vec<(&'a Row, Option<CauseGroup>, Strip)>,
 }
 
 struct Row {
@@ -88,6 +90,11 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
         return frame.message(StatusCode::OK, "No CronJobs", &text);
     }
 
+    if has_token && let Some(mask) = app.cache.mask() {
+        let problems = all.iter_mut().filter_map(|row| row.summary.problem.as_mut()).collect();
+        app.evidence.add_outputs(&app.options, mask, problems);
+    }
+
     // The user selects a minute in the chart and a health state in the counts. Each of the two ignores its own filter,
     // so that it keeps showing the other choices.
     let as_of = AsOf { now: frame.times.now, local };
@@ -103,6 +110,11 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
     let (found, unhealthy) = (rows.len(), rows.iter().filter(|row| row.summary.health.is_unhealthy()).count());
     rows.retain(|row| has_health(row));
     rows.sort_by(|a, b| filter.sort.compare(&a.summary, &b.summary));
+    // A group shows that outputs are equal, so it needs the token too.
+    let mut listed = group_by_cause(rows.clone(), |row| row.summary.problem.as_ref().filter(|_| has_token));
+    if filter.sort.column != Column::Health {
+        listed.sort_by(|(a, _), (b, _)| filter.sort.compare(&a.summary, &b.summary));
+    }
     filter.page = filter.page.min(rows.len().saturating_sub(1) / PAGE_SIZE);
 
     let selected_namespace = (!filter.namespace.is_empty()).then(|| filter.namespace.as_str().into());
@@ -123,7 +135,12 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
         chart,
         days: days(&rows, as_of.now),
         matches: rows.len(),
-        rows: rows.iter().skip(filter.page * PAGE_SIZE).take(PAGE_SIZE).map(|row| (*row, strip(row))).collect(),
+        rows: listed
+            .into_iter()
+            .skip(filter.page * PAGE_SIZE)
+            .take(PAGE_SIZE)
+            .map(|(row, group)| (row, group, strip(row)))
+            .collect(),
         frame,
         filter,
         has_token,

@@ -209,7 +209,7 @@ impl PodAttempt {
     }
 
     /// When the container in `running` started.
-    pub(super) fn running_since(&self) -> Option<WallTime> {
+    pub(crate) fn running_since(&self) -> Option<WallTime> {
         let (_, since) = self.running.as_ref()?;
         *since
     }

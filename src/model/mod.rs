@@ -49,7 +49,7 @@ pub(crate) use days::{Day, DayCounts, Days};
 pub(crate) use diagnosis::{CauseDetail, Diagnosis, FailureKind, Member};
 pub(crate) use event::StoredEvent;
 pub use event::{EventContent, EventType, LONGEST_MESSAGE_BYTES, shortened};
-pub(crate) use excerpt::{best_line, error_line, excerpt, first_error_word};
+pub(crate) use excerpt::{CauseKey, RunNames, Symptoms, best_line, excerpt, first_error_word};
 pub use failure::ApiFailure;
 pub(crate) use failure::LONGEST_ADMISSION;
 pub(crate) use history::{

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::run::named;
-use super::{Flavor, JobResult, LapseReport, ObjectKey, RunKey, RunRecord, Uid, WallTime};
+use super::{Flavor, JobResult, LapseReport, ObjectKey, RunKey, RunNames, RunRecord, Symptoms, Uid, WallTime};
 
 /// The reason of the Warning event about a receiver that has rejected a notification.
 pub(crate) const REJECTED_REASON: &str = "NotificationRejected";
@@ -272,4 +272,16 @@ pub(crate) struct Notification {
 impl Notification {
     /// The `cause` of every problem in a namespace that is being deleted.
     pub(crate) const NAMESPACE_DELETED: &str = "NamespaceDeleted";
+
+    /// What its cause is compared by. Output counts only if the receiver may see it.
+    pub(crate) fn symptoms(&self, gets_output: bool) -> Symptoms<'_> {
+        Symptoms {
+            kind: self.kind,
+            word: self.cause.as_deref(),
+            message: self.message.as_deref(),
+            output: self.termination_message.as_deref().filter(|_| gets_output),
+            lapse: self.lapse.as_ref(),
+            names: RunNames { cronjob: &self.cronjob, jobs: self.job.iter().chain(&self.blocker).collect() },
+        }
+    }
 }

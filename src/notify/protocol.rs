@@ -151,11 +151,13 @@ pub(crate) struct Alerts<'a> {
     pub(crate) firing: &'a [Alert],
     /// Those that the previous leader may have fired.
     pub(crate) inherited: &'a [Alert],
+    /// Whether the notification of a recovery follows. It waits for the history to be written, and alerts do not.
+    pub(crate) has_recovered: bool,
 }
 
 impl<'a> Alerts<'a> {
     pub(crate) fn none(cronjob: (Flavor, &'a ObjectKey)) -> Self {
-        Self { cronjob, firing: &[], inherited: &[] }
+        Self { cronjob, firing: &[], inherited: &[], has_recovered: false }
     }
 }
 

@@ -22,10 +22,10 @@ use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Policy, Uid,
 /// For one CronJob, the Pods of this many Jobs are read.
 const MOST_JOBS: usize = 20;
 /// How many Jobs one label selector names.
-const JOBS_PER_LIST: usize = 100;
+pub(super) const JOBS_PER_LIST: usize = 100;
 /// For many CronJobs: how many lists of Pods are requested in total, and how many at a time.
 const MOST_LISTS: usize = 200;
-const CONCURRENT_LISTS: usize = 8;
+pub(super) const CONCURRENT_LISTS: usize = 8;
 /// Most Pods are ready within this time. Younger Jobs are not examined, so that few Pods are read during a burst.
 const READY_WITHIN: TimeDelta = TimeDelta::seconds(10);
 const WARNINGS: &str = "type=Warning";
@@ -148,18 +148,25 @@ impl Evidence {
 
     /// Lists the Pods of `jobs`, and the events that match each field selector in `events`.
     async fn list(client: &Client, flavor: Flavor, namespace: &str, jobs: &[&JobObject], events: &[String]) -> Self {
-        let mut pods = Vec::new();
-        let visit = |text: &str| pods.extend(PodAttempt::decode(text, &client.mask).map(Arc::new));
-        let (events, listed) =
-            futures::join!(read_events(client, namespace, events), pods::list(client, flavor, jobs, visit));
-        let failures = [("Events", events.as_ref().err()), ("Pods", listed.as_ref().err())].into_iter();
+        let (events, pods) =
+            futures::join!(read_events(client, namespace, events), Self::of_pods(client, flavor, jobs));
+        let failures = [("Events", events.as_ref().err()), ("Pods", pods.as_ref().err())].into_iter();
         let failures = failures.filter_map(|(what, failure)| Some(format!("{what} could not be read: {}", failure?)));
-        let mut evidence = Self { failures: failures.collect(), ..Self::default() };
-        for job in jobs.iter().filter(|_| listed.is_ok()) {
-            evidence.add_pods(&job.uid, pods.iter().filter(|pod| pod.job == job.uid).cloned().collect());
-        }
+        let mut evidence = Self { failures: failures.collect(), ..pods.unwrap_or_default() };
         evidence.add_events(events.unwrap_or_default());
         evidence
+    }
+
+    /// Lists the Pods of `jobs`, which must share a namespace.
+    pub(super) async fn of_pods(client: &Client, flavor: Flavor, jobs: &[&JobObject]) -> Result<Self, ApiFailure> {
+        let mut pods = Vec::new();
+        pods::list(client, flavor, jobs, |text| pods.extend(PodAttempt::decode(text, &client.mask).map(Arc::new)))
+            .await?;
+        let mut evidence = Self::default();
+        for job in jobs {
+            evidence.add_pods(&job.uid, pods.iter().filter(|pod| pod.job == job.uid).cloned().collect());
+        }
+        Ok(evidence)
     }
 
     fn absorb(&mut self, other: Self) {
@@ -252,7 +259,10 @@ impl CronJobSnapshot {
     fn unexplained_jobs(&self, now: WallTime) -> impl Iterator<Item = &JobObject> {
         let slow = self.unexplained_slow_job(now);
         let stranded = self.possibly_stranded_job(now).filter(|job| slow.is_none_or(|slow| slow.uid != job.uid));
-        [slow, stranded, self.unexplained_failed_job()].into_iter().flatten()
+        // `trigger --failed` needs the cause of the scheduled run, whatever has run by hand since.
+        let scheduled = self.unexplained_failed_job(|job| job.scheduled_time.is_some());
+        let manual = self.unexplained_failed_job(|_| true).filter(|job| job.scheduled_time.is_none());
+        [slow, stranded, scheduled, manual].into_iter().flatten()
     }
 
     /// What a command assumes: the controller that runs a CronJob also runs its Jobs, or else stores them as stuck.
@@ -275,9 +285,9 @@ impl CronJobSnapshot {
         if stored.is_some_and(|stuck| stuck.cause.is_some()) { None } else { Some(oldest) }
     }
 
-    /// The newest finished Job if it has failed, unless the history has a specific cause for it.
-    fn unexplained_failed_job(&self) -> Option<&JobObject> {
-        let finished = self.jobs.iter().flatten().filter(|job| job.finish.is_some());
+    /// The newest finished Job that `counts` if it has failed, unless the history has a specific cause for it.
+    fn unexplained_failed_job(&self, counts: fn(&JobObject) -> bool) -> Option<&JobObject> {
+        let finished = self.jobs.iter().flatten().filter(|job| job.finish.is_some() && counts(job));
         let newest: &JobObject = finished.max_by_key(|job| job.creation_time)?;
         if newest.finish == Some(Finish::Complete) {
             return None;

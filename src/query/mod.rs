@@ -7,7 +7,7 @@
 //! between them with the controller's own `Plan`. Most of this works without a run history too, so every run names its
 //! [`RunSource`].
 //!
-//! Only `read`, `evidence`, `details`, `pods`, `links`, `logs`, `log_end` and `follow` send requests.
+//! Only `read`, `evidence`, `details`, `pods`, `links`, `logs`, `log_end`, `outputs` and `follow` send requests.
 
 mod advice;
 mod analysis;
@@ -23,8 +23,10 @@ mod links;
 mod log_end;
 pub(crate) mod logs;
 mod neighbours;
+mod outputs;
 mod past;
 mod pods;
+mod problem;
 mod read;
 mod record;
 pub(crate) mod recorded;
@@ -43,8 +45,11 @@ pub(crate) use forecast::starts_per_minute;
 pub(crate) use inferred::LONGEST_GAP;
 pub(crate) use log_end::read_log_end;
 pub(crate) use neighbours::{Holder, NamespaceSnapshot, Neighbours, PoolState};
+pub(crate) use outputs::Outputs;
 pub(crate) use past::{DayResults, PastDays, Results};
+pub(crate) use problem::{CauseGroup, Problem, group_by_cause};
 pub(crate) use read::{add_leader, read_snapshots};
+pub(crate) use rerun::{Hindrance, Unrepaired};
 pub(crate) use settings::{SharedSettings, read_settings};
 pub(crate) use view::{Advice, CronJobSummary, Explanation};
 

@@ -1,38 +1,98 @@
 //! Decides which CronJobs `trigger --failed` runs again.
 
+use std::sync::Arc;
+
 use super::analysis::Analysis;
-use super::{AsOf, CronJobSnapshot, Evidence, Health};
-use crate::model::WallTime;
+use super::{AsOf, CronJobSnapshot, Evidence, Health, Problem, RunOutcome};
+use crate::health::{Assessment, Facts, HealthReason, assess};
+use crate::model::{Reason, WallTime};
+use crate::plan::UpstreamState;
 
 /// A failed or missed run that no later success has repaired.
 pub(crate) struct Unrepaired {
     /// When the newest such run failed or was due.
     pub(crate) at: WallTime,
-    pub(crate) message: String,
-    /// Why the CronJob should not run now, as in "it is suspended".
-    pub(crate) hindrance: Option<&'static str>,
+    pub(crate) problem: Problem,
+    pub(crate) hindrance: Option<Hindrance>,
+}
+
+/// Why a CronJob should not run again now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Hindrance {
+    /// No scheduled run needs repeating. The manual one may have had other parameters, as a trial does.
+    OnlyManual,
+    Suspended,
+    Paused,
+    Frozen,
+    Excluded,
+    Running,
+    /// The CronJob of this name has not succeeded for the run.
+    Upstream(Arc<str>),
+}
+
+fn newest_failure(assessment: &Assessment) -> Option<&HealthReason> {
+    let reasons = assessment.reasons().filter(|reason| !reason.is_over);
+    reasons.filter(|reason| matches!(reason.health, Health::Failing | Health::Missed)).max_by_key(|reason| reason.began)
 }
 
 impl CronJobSnapshot {
     pub(crate) fn unrepaired(&self, as_of: AsOf, evidence: &Evidence) -> Option<Unrepaired> {
         let analysis = Analysis::new(self, as_of, evidence);
-        let assessment = analysis.assess();
-        let reasons = assessment.reasons().filter(|reason| !reason.is_over);
-        let failures = reasons.filter(|reason| matches!(reason.health, Health::Failing | Health::Missed));
-        let newest = failures.max_by_key(|reason| reason.began)?;
-
-        let stop = assessment.stop.as_ref().map(|stop| stop.health);
-        let hindrance = if stop == Some(Health::Suspended) {
-            Some("it is suspended")
-        } else if stop.is_some() || analysis.cronjob.is_paused_after_failures() {
-            Some("it is paused")
-        } else if self.current_freeze(as_of).is_some() {
-            Some("a change freeze is in effect")
-        } else if analysis.running().next().is_some() {
-            Some("it is running")
-        } else {
-            None
+        let unrepaired = |reason: &HealthReason, hindrance| Unrepaired {
+            at: reason.began,
+            problem: analysis.problem(reason),
+            hindrance,
         };
-        Some(Unrepaired { at: newest.began, message: newest.message.clone(), hindrance })
+        let scheduled = analysis.assess_without_manual_failures();
+        if let Some(reason) = newest_failure(&scheduled) {
+            return Some(unrepaired(reason, analysis.hindrance(&scheduled, reason.run.at)));
+        }
+        Some(unrepaired(newest_failure(&analysis.assess())?, Some(Hindrance::OnlyManual)))
+    }
+
+    /// What `--like` compares with: the unrepaired problem, or else the last one, since a user may try one CronJob first.
+    pub(crate) fn last_problem(&self, as_of: AsOf, evidence: &Evidence) -> Option<Problem> {
+        if let Some(unrepaired) = self.unrepaired(as_of, evidence) {
+            return Some(unrepaired.problem);
+        }
+        let analysis = Analysis::new(self, as_of, evidence);
+        let run = analysis.scheduled().find(|run| run.is_problem())?;
+        let health = if run.outcome == RunOutcome::Skipped { Health::Missed } else { Health::Failing };
+        Some(analysis.problem(&HealthReason::about(health, run.message.clone()?, run)))
+    }
+}
+
+impl Analysis<'_> {
+    fn assess_without_manual_failures(&self) -> Assessment {
+        let mut runs = self.recorded.clone();
+        runs.retain(|run| run.request.is_none() || !run.outcome.is_failure());
+        let unrecorded = self.newest_unrecorded();
+        assess(&Facts { runs: &runs, ..self.facts(unrecorded.as_ref()) })
+    }
+
+    /// What speaks against repeating the run that was scheduled `at`.
+    fn hindrance(&self, assessment: &Assessment, at: WallTime) -> Option<Hindrance> {
+        let stop = assessment.stop.as_ref().map(|stop| stop.health);
+        if stop == Some(Health::Suspended) {
+            Some(Hindrance::Suspended)
+        } else if stop.is_some() || self.cronjob.is_paused_after_failures() {
+            Some(Hindrance::Paused)
+        } else if self.snapshot.current_freeze(self.as_of()).is_some() {
+            Some(Hindrance::Frozen)
+        } else if self.pending_runs.as_ref().is_ok_and(|runs| runs.exclusion(self.now) == Some(Reason::Excluded)) {
+            Some(Hindrance::Excluded)
+        } else if self.running().next().is_some() {
+            Some(Hindrance::Running)
+        } else {
+            let awaited = self.snapshot.after().iter().find(|name| !self.has_upstream_succeeded(name, at));
+            awaited.cloned().map(Hindrance::Upstream)
+        }
+    }
+
+    fn has_upstream_succeeded(&self, name: &Arc<str>, at: WallTime) -> bool {
+        let Some(neighbours) = self.snapshot.neighbours.as_deref() else { return false };
+        let Some(upstream) = self.snapshot.upstream(neighbours, name) else { return false };
+        let jobs = upstream.jobs.iter().flatten().map(|job| &**job);
+        upstream.plan(self.as_of()).upstream_state(at, jobs) == UpstreamState::Succeeded
     }
 }

@@ -16,6 +16,8 @@ const KEY: &str = "config.yaml";
 pub(crate) struct SharedSettings {
     pub(crate) links: Links,
     pub(crate) mask: Mask,
+    /// The ConfigMap, if the user may not read it.
+    pub(crate) forbidden: Option<ObjectKey>,
 }
 
 /// The part of the configuration file that is read. The rest may be from a newer release.
@@ -42,7 +44,13 @@ pub(crate) async fn read_settings(client: &Client, lease: Option<&ObjectKey>) ->
             .get(&format!("{}/{}", collection::<ConfigMap>(Some(namespace)), percent::encode(name)))
             .await
         {
-            Err(failure) if matches!(failure.code, 403 | 404) => return Ok(SharedSettings::default()),
+            Err(failure) if failure.code == 403 => {
+                return Ok(SharedSettings {
+                    forbidden: Some(ObjectKey::new(namespace, name)),
+                    ..SharedSettings::default()
+                });
+            }
+            Err(failure) if failure.code == 404 => return Ok(SharedSettings::default()),
             response => response?,
         };
         let Some(text) = object["data"][KEY].as_str() else { return Ok(SharedSettings::default()) };
@@ -58,7 +66,7 @@ pub(crate) async fn read_settings(client: &Client, lease: Option<&ObjectKey>) ->
         if let Some((index, problem)) = mistakes.first() {
             bail!("notifications.mask[{index}]: {problem}");
         }
-        Ok(SharedSettings { links, mask })
+        Ok(SharedSettings { links, mask, forbidden: None })
     };
     read.await.with_context(|| format!("The settings in ConfigMap {namespace}/{name} cannot be used"))
 }

@@ -4,12 +4,11 @@
 use rustc_hash::FxHashMap;
 
 use super::analysis::Analysis;
+use super::problem::ERROR_LINE_BYTES;
 use super::{AsOf, Controller, CronJobSnapshot, CronJobSummary, Evidence, Run, job_queue, recorded};
 use crate::api::wire;
 use crate::health::{Active, Assessment, Facts, assess};
 use crate::model::{JobObject, WallTime, best_line};
-
-const ERROR_LINE_BYTES: usize = 160;
 
 impl CronJobSnapshot {
     pub(crate) fn summary(&self, as_of: AsOf, evidence: &Evidence) -> CronJobSummary {
@@ -30,6 +29,8 @@ impl Analysis<'_> {
             Some(written) if self.pending_runs.is_err() => written,
             _ => self.zone.name(),
         };
+        let first_reason = assessment.reasons().next().filter(|_| assessment.health().is_unhealthy());
+        let problem = first_reason.map(|reason| self.problem(reason));
         CronJobSummary {
             api_version: wire(self.snapshot.cronjob.flavor).api_version,
             namespace: cronjob.key.namespace.clone(),
@@ -40,7 +41,8 @@ impl Analysis<'_> {
             observed: self.snapshot.is_observed(),
             health: assessment.health(),
             cause: assessment.shown.as_ref().and_then(|reason| reason.cause.clone()),
-            error_line: self.error_line(&assessment),
+            stored_line: self.stored_line(&assessment),
+            problem,
             message: assessment.shown.map(|reason| reason.message),
             no_leader_since: self.snapshot.no_leader_since(),
             active: self.running().count(),
@@ -52,7 +54,7 @@ impl Analysis<'_> {
         }
     }
 
-    fn error_line(&self, assessment: &Assessment) -> Option<String> {
+    fn stored_line(&self, assessment: &Assessment) -> Option<String> {
         if !assessment.health().is_unhealthy() {
             return None;
         }

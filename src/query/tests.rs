@@ -3,6 +3,7 @@
 
 mod recordings;
 mod recoveries;
+mod reruns;
 mod waiting;
 
 use std::sync::Arc;

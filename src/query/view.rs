@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Link, PastDays};
+use super::{Link, PastDays, Problem};
 use crate::client::Controller;
 use crate::health::{Run, display_as_serialized};
 use crate::model::{Health, WallTime};
@@ -31,7 +31,9 @@ pub(crate) struct CronJobSummary {
     pub(crate) message: Option<String>,
     /// If it is unhealthy, the line of the stored output that most likely names the cause.
     #[serde(skip)]
-    pub(crate) error_line: Option<String>,
+    pub(super) stored_line: Option<String>,
+    #[serde(skip)]
+    pub(crate) problem: Option<Problem>,
     /// Set while our controller is in charge and its Lease shows no leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) no_leader_since: Option<WallTime>,
@@ -80,6 +82,13 @@ pub(crate) struct Advice {
     /// prepends the program.
     #[serde(skip)]
     pub(super) is_own: bool,
+}
+
+impl CronJobSummary {
+    /// The line that most likely names the cause, of the log if that was read.
+    pub(crate) fn error_line(&self) -> Option<String> {
+        self.problem.as_ref().and_then(Problem::error_line).or_else(|| self.stored_line.clone())
+    }
 }
 
 impl Explanation {

@@ -34,7 +34,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let mut session = args.common.connect(None).await?;
     let mut snapshot = session.snapshot(args.name).await?;
     session.check_leader(&args.lease, std::slice::from_mut(&mut snapshot)).await?;
-    let SharedSettings { links, mask } = session.settings(&args.lease).await;
+    let SharedSettings { links, mask, .. } = session.settings(&args.lease).await;
     session.client.mask = mask;
     let (client, zone, now) = (&session.client, session.zone(&snapshot), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));

@@ -6,6 +6,7 @@ use chrono::TimeDelta;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
+use super::error_lines::{READ_WITHIN, ReadLogsArg};
 use super::output::{self, Column, Format, optional, plain};
 use super::session::{CommonArgs, Session};
 use crate::api::wire;
@@ -14,7 +15,9 @@ use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
 use crate::model::{Flavor, shortened};
-use crate::query::{Controller, CronJobRecord, CronJobSnapshot, CronJobSummary, Evidence, Results, Run, text};
+use crate::query::{
+    Controller, CronJobRecord, CronJobSnapshot, CronJobSummary, Evidence, Results, Run, group_by_cause, text,
+};
 use crate::schedule::Zone;
 
 /// The number of runs at which `--within` stops counting. It is a little more than the minutes of a day.
@@ -35,6 +38,8 @@ pub(in crate::cli) struct ListArgs {
     /// Only CronJobs that are Invalid, Behind, Overdue, Blocked, Failing or Missed, in this order.
     #[arg(long)]
     unhealthy: bool,
+    #[command(flatten)]
+    read_logs: ReadLogsArg,
     /// Sort the CronJobs.
     #[arg(long, value_name = "ORDER")]
     sort_by: Option<Order>,
@@ -68,6 +73,12 @@ struct Row {
     summary: CronJobSummary,
     #[serde(skip_serializing_if = "Option::is_none")]
     runs_within: Option<usize>,
+    /// Set only if logs were read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error_line: Option<String>,
+    /// The same for the CronJobs that share a cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause_group: Option<usize>,
     #[serde(skip)]
     zone: Zone,
     #[serde(skip)]
@@ -101,13 +112,19 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
         summary: snapshot.summary(as_of, &evidence),
         runs_within: within
             .map(|within| snapshot.starts(as_of).take(MAX_RUNS).take_while(|at| *at - as_of.now <= within).count()),
+        error_line: None,
+        cause_group: None,
         zone: session.zone(snapshot),
         flavor: snapshot.cronjob.flavor,
     });
     let mut rows: Vec<_> = rows
         .filter(|row| row.runs_within != Some(0) && (!args.unhealthy || row.summary.health.is_unhealthy()))
         .collect();
-    rows.sort_by_key(|Row { summary, .. }| (within.and(summary.next_run), args.unhealthy.then_some(summary.health)));
+    rows.sort_by_key(|row| args.unhealthy.then_some(row.summary.health));
+    if args.read_logs.is_on(args.unhealthy && matches!(args.output, None | Some(Format::Wide))) {
+        rows = with_causes(&session, &args.lease, rows).await;
+    }
+    rows.sort_by_key(|row| within.and(row.summary.next_run));
     if let Some(Order::SuccessRate) = args.sort_by {
         rows.sort_by_key(|row| row.results().and_then(|results| results.success_rate()).unwrap_or(u64::MAX));
     }
@@ -123,6 +140,18 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
     }
     note_uncertain_forecasts(&snapshots);
     session.report.finish()
+}
+
+/// Adds the error lines, and puts equal causes together. Without the permission to read logs, it changes nothing.
+async fn with_causes(session: &Session, lease: &LeaseArg, mut rows: Vec<Row>) -> Vec<Row> {
+    let problems = rows.iter_mut().filter_map(|row| row.summary.problem.as_mut()).collect();
+    if !session.read_outputs(lease, problems, READ_WITHIN).await {
+        return rows;
+    }
+    let grouped = group_by_cause(rows, |row| row.summary.problem.as_ref()).into_iter();
+    grouped
+        .map(|(row, group)| Row { error_line: row.summary.error_line(), cause_group: group.map(|it| it.number), ..row })
+        .collect()
 }
 
 /// Prints a note about the CronJobs whose next runs may differ from what the table shows.
@@ -156,7 +185,8 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         summary.cause.clone().or_else(|| Some(failed?.cause_kind()?.to_owned()))
     };
     let has_days = rows.iter().any(|row| row.results().is_some());
-    let has_error_line = rows.iter().any(|row| row.summary.error_line.is_some());
+    let has_error_line =
+        rows.iter().any(|row| row.error_line.is_some() || (wide || unhealthy) && row.summary.error_line().is_some());
     let rate = |results: Results| Some(format!("{} of {}", results.percent()?, results.runs()));
     let columns: [Column<'_, Row>; _] = [
         ("NAMESPACE", !matches!(session.scope.namespaces[..], [Some(_)]), &|row| plain(&row.summary.namespace)),
@@ -180,9 +210,10 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("30 DAYS", has_days, &|row| optional(row.results().and_then(rate))),
         ("FAILED", has_days && wide, &|row| optional(row.results().map(|results| results.failed))),
         ("MISSED", has_days && wide, &|row| optional(row.results().map(|results| results.missed))),
+        ("GROUP", rows.iter().any(|row| row.cause_group.is_some()), &|row| optional(row.cause_group)),
         ("CAUSE", rows.iter().any(|row| cause(row).is_some()), &|row| optional(cause(row))),
         ("MESSAGE", wide || unhealthy || rows.iter().any(Row::waits), &|row| optional(row.summary.message.as_ref())),
-        ("ERROR LINE", (wide || unhealthy) && has_error_line, &|row| optional(row.summary.error_line.as_ref())),
+        ("ERROR LINE", has_error_line, &|row| optional(row.summary.error_line())),
     ];
     output::print_table(&columns, rows, headers)?;
     output::print_legend(rows.iter().filter_map(|row| row.summary.last_run.as_ref()));

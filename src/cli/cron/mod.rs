@@ -5,7 +5,9 @@
 //! exhaustively.
 
 mod change;
+mod error_lines;
 mod explain;
+mod failed;
 mod history;
 mod list;
 mod logs;

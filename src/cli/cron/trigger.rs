@@ -1,39 +1,39 @@
 //! `trigger`: chooses the CronJobs to run now, by name or by their failures, and starts a run of each.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use futures::future::OptionFuture;
 use kube::core::subresource::LogParams;
 
 use super::change::{ChangeArgs, Progress, RequestArgs, apply_to};
+use super::error_lines::ReadLogsArg;
+use super::failed::Choice;
 use super::logs::Printer;
 use super::session::Session;
-use super::when::{Direction, When};
+use super::when::When;
 use crate::actions::{self, Target};
+use crate::cli::connection::LeaseArg;
+use crate::cli::values::parse_key;
 use crate::cli::{terminal, with_causes};
-use crate::client::{CommandReporter, DryRun, Selection};
-use crate::model::{JobObject, shortened};
+use crate::client::{DryRun, Selection};
+use crate::model::{JobObject, ObjectKey};
 use crate::query::follow::Reader;
 use crate::query::logs::Containers;
-use crate::query::{CronJobSnapshot, Evidence, text};
-
-const MESSAGE_BYTES: usize = 120;
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   cronjob-controller trigger backup --env MODE=full --wait --logs
-  cronjob-controller trigger --failed -A --since 2h")]
+  cronjob-controller trigger --failed -A --since 2h --like shop/report")]
 pub(in crate::cli) struct TriggerArgs {
     /// Names of CronJobs. With --failed, it chooses among them.
     #[arg(value_name = "NAME", required_unless_present = "failed", conflicts_with = "all_namespaces")]
     names: Vec<String>,
-    /// Choose the CronJobs that have not succeeded since a failed or missed run, unless they are suspended, paused,
-    /// frozen or running. It lists them and asks first.
+    /// Choose the CronJobs that have not succeeded since a scheduled run failed or was missed, unless they are running,
+    /// or a suspension or a policy holds them. It lists them and asks first.
     #[arg(long, conflicts_with = "logs")]
     failed: bool,
     /// With --failed, only CronJobs with these labels, for example team=shop.
@@ -43,6 +43,11 @@ pub(in crate::cli) struct TriggerArgs {
     /// With --failed, only runs that failed or were missed since this time: 2h, 'today 02:00', 2026-03-01T02:00Z.
     #[arg(long, value_name = "TIME")]
     since: Option<When>,
+    /// With --failed, only CronJobs that failed for the same cause as this one. It reads their logs.
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key, conflicts_with = "read_logs")]
+    like: Option<ObjectKey>,
+    #[command(flatten)]
+    read_logs: ReadLogsArg,
     /// With --failed, do not ask.
     #[arg(short, long)]
     yes: bool,
@@ -55,17 +60,22 @@ pub(in crate::cli) struct TriggerArgs {
     #[arg(long, requires = "wait")]
     logs: bool,
     #[command(flatten)]
+    lease: LeaseArg,
+    #[command(flatten)]
     change: ChangeArgs,
 }
 
 pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
-    let TriggerArgs { names, failed, selector, since, yes, request, direct, logs, change } = args;
+    let TriggerArgs { names, failed, selector, since, like, read_logs, yes, request, direct, logs, lease, change } =
+        args;
     ensure!(failed || since.is_none(), "--since needs --failed");
+    ensure!(failed || like.is_none(), "--like needs --failed");
+    ensure!(failed || !read_logs.is_on(false), "--read-logs needs --failed; --logs streams the log of the new run");
     let selection =
         if names.is_empty() { selector.map_or(Selection::All, Selection::Labels) } else { Selection::Names(names) };
     let mut session = change.connect().await?;
     let snapshots = if failed {
-        Choice { selection, since }.confirmed(&mut session, yes).await?
+        Choice { selection, since, like, reads_logs: read_logs.is_on(true), lease }.confirmed(&mut session, yes).await?
     } else {
         session.snapshots(&selection).await?
     };
@@ -88,66 +98,6 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
     };
     let progress = if session.client.dry_run == DryRun::None { Progress::Shown } else { Progress::Hidden };
     apply_to(&session, snapshots, progress, action).await
-}
-
-/// The flags of `--failed`.
-struct Choice {
-    selection: Selection,
-    since: Option<When>,
-}
-
-impl Choice {
-    /// Lists the CronJobs to run, and returns them once the user has agreed.
-    async fn confirmed(&self, session: &mut Session, yes: bool) -> anyhow::Result<Vec<CronJobSnapshot>> {
-        let chosen = self.read(session, |line| session.report.info(line)).await?;
-        if chosen.is_empty() {
-            terminal::note(format!("No CronJob in {} needs another run.", session.scope));
-        }
-        if chosen.is_empty() || yes || session.client.dry_run != DryRun::None {
-            return Ok(chosen);
-        }
-        if !terminal::confirm(&format!("Start a run of {} now?", count(chosen.len())))? {
-            bail!("nothing was started; --yes skips the question");
-        }
-        // The answer may have taken minutes, in which a CronJob has run or was suspended.
-        session.update_time().await?;
-        let agreed: BTreeSet<_> = chosen.iter().map(|snapshot| snapshot.cronjob.uid.clone()).collect();
-        let mut current = self.read(session, drop).await?;
-        current.retain(|snapshot| agreed.contains(&snapshot.cronjob.uid));
-        if current.len() < agreed.len() {
-            terminal::note(format!("Leaving out {} that changed meanwhile.", count(agreed.len() - current.len())));
-        }
-        Ok(current)
-    }
-
-    /// The CronJobs to run. `list` gets a line for each of them, and for each that is left out.
-    async fn read(&self, session: &Session, list: impl Fn(String)) -> anyhow::Result<Vec<CronJobSnapshot>> {
-        let (snapshots, as_of) = (session.snapshots(&self.selection).await?, session.as_of);
-        let evidence = Evidence::read_many(&session.client, &snapshots, as_of).await;
-        let mut chosen = Vec::new();
-        for snapshot in snapshots {
-            let since = self.since.map(|since| since.period(as_of.now, session.zone(&snapshot), Direction::Past).0);
-            let unrepaired = snapshot.unrepaired(as_of, &evidence);
-            let Some(unrepaired) = unrepaired.filter(|unrepaired| Some(unrepaired.at) >= since) else {
-                if matches!(self.selection, Selection::Names(_)) {
-                    list(format!("{} is left out: it has no failed or missed run to repeat", snapshot.cronjob));
-                }
-                continue;
-            };
-            let (cronjob, ago) = (&snapshot.cronjob, text::relative(unrepaired.at, as_of.now));
-            if let Some(hindrance) = unrepaired.hindrance {
-                list(format!("{cronjob} is left out: {hindrance}"));
-            } else {
-                list(format!("{cronjob}, {ago}: {}", shortened(unrepaired.message, MESSAGE_BYTES)));
-                chosen.push(snapshot);
-            }
-        }
-        Ok(chosen)
-    }
-}
-
-fn count(cronjobs: usize) -> String {
-    if cronjobs == 1 { "1 CronJob".to_owned() } else { format!("{cronjobs} CronJobs") }
 }
 
 /// Streams the logs of the Job for `trigger --logs`. Only the run's outcome decides the exit code, so a log that cannot

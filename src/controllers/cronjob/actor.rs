@@ -272,8 +272,8 @@ impl Reconciler for CronJobs {
         let Some(cronjob) = shared.cronjobs.get(key) else {
             actor.recount(shared.reporter.metrics(), None, false);
             shared.reporter.set_health(key, None);
-            shared.resolve(key);
             shared.notify_of_deletion(&mut actor.reported.notified, None);
+            shared.resolve(key);
             shared.without_history.remove(key);
             // The heartbeat's probe is the only key with an empty name.
             shared.probed.fetch_or(key.name.is_empty(), Ordering::Relaxed);

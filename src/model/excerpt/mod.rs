@@ -2,15 +2,20 @@
 //!
 //! [`excerpt`] ranks all lines, fills the available bytes by rank, and prints the chosen lines in the order of the log.
 //! An excerpt can be cut again to a smaller size. `words` judges a single line, and `rank` judges it in its context.
+//! `cause` compares the errors of two excerpts.
 
+mod cause;
 mod rank;
+mod stable;
 mod words;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+pub(crate) use self::cause::{CauseKey, Symptoms};
 use self::rank::{Line, NOTABLE};
+pub(crate) use self::stable::RunNames;
 use self::words::Form;
 pub(crate) use self::words::first_error_word;
 use crate::util::pattern::whole_characters;
@@ -63,7 +68,7 @@ pub(crate) fn best_line(text: &str, bytes: usize) -> Option<String> {
 }
 
 /// Like [`best_line`], but only if that line reports a problem.
-pub(crate) fn error_line(text: &str, bytes: usize) -> Option<String> {
+fn error_line(text: &str, bytes: usize) -> Option<String> {
     let lines = rank::ranked(&non_empty_lines(text));
     let best = &lines[*best_first(&lines).first()?];
     (best.points >= NOTABLE).then(|| shortened(best.text.trim(), bytes))

@@ -30,6 +30,18 @@ pub(super) struct Line<'a> {
     words: Words,
 }
 
+impl Line<'_> {
+    /// Whether its own words report a problem, wherever it stands.
+    pub(super) fn reports_error(&self) -> bool {
+        own_points(self) >= NOTABLE - 5
+    }
+
+    /// Whether it is routine output, advice, or the effect of an earlier error.
+    pub(super) fn is_aside(&self) -> bool {
+        self.words.level == Some(Level::Routine) || self.words.is_advice || self.words.is_consequence
+    }
+}
+
 /// The different ones of `log`, in their order.
 pub(super) fn ranked<'a>(log: &[&'a str]) -> Vec<Line<'a>> {
     let mut lines = folded(log);

@@ -4,7 +4,8 @@
 //! share an entry. Text from users is always put into code spans or blocks, so that it cannot mention anyone or add
 //! links.
 
-mod cause;
+mod likeness;
+mod outbreak;
 mod outbreaks;
 mod report;
 
@@ -22,7 +23,6 @@ use self::outbreaks::Outbreaks;
 use super::limits::RecentSkips;
 use super::protocol::{Alerts, Batch, Dispatcher, Pacing, Protocol, incident_changes, is_incident_change};
 use super::queue::{CAPACITY, MAX_BACKOFF, Queue};
-use super::state::DeliveryOutcome;
 use super::text::{self, MessageContext};
 use super::{Notice, Request};
 use crate::model::{Kinds, Notification, NotificationKind, Recipient, WallTime, excerpt};
@@ -90,14 +90,8 @@ impl Dispatcher for Channel {
         !self.skips.repeats(notification)
     }
 
-    fn on_outcome(&mut self, batch: &Batch, outcome: DeliveryOutcome, now: Instant) {
-        if let (Batch::Digest { entries, .. }, DeliveryOutcome::Sent | DeliveryOutcome::Dropped(_)) = (batch, outcome) {
-            entries.iter().for_each(|entry| self.outbreaks.on_settled(entry, now));
-        }
-    }
-
     fn on_alerts(&mut self, alerts: &Alerts<'_>, _subscribed: Kinds, _now: WallTime) -> bool {
-        self.outbreaks.set_firing(&(alerts.cronjob.0, alerts.cronjob.1.clone()), alerts.firing)
+        self.outbreaks.on_alerts(alerts)
     }
 
     fn stop_holding(&mut self) {
@@ -161,7 +155,7 @@ fn digest(waiting: &[Entry], context: MessageContext) -> (Request, usize) {
     let (mut parts, mut bytes) = (Vec::new(), 0);
     for Entry { notifications, report } in waiting {
         let part = match report {
-            Some(report) => report::entry(report),
+            Some(report) => report.entry(context),
             None => entry(&notifications[0], context, output_bytes),
         };
         bytes += part.len() + 2;
@@ -211,8 +205,13 @@ fn entry(notification: &Notification, context: MessageContext, output_bytes: usi
         lines.extend(code_block(&output, output_bytes));
     }
     lines.push(format!("Next: {}", code_span(&notification.command, 300)));
-    let (mut text, mut separator) = (lines.join("\n"), "\n");
-    for link in context.links(notification).iter().filter(|_| kind.is_problem()) {
+    with_links(lines.join("\n"), notification, context)
+}
+
+/// Appends the links of a problem, as far as they fit.
+fn with_links(mut text: String, notification: &Notification, context: MessageContext) -> String {
+    let mut separator = "\n";
+    for link in context.links(notification).iter().filter(|_| notification.kind.is_problem()) {
         let link = format!("{separator}<{}|{}>", escape_markup(&link.url), link.name);
         if text.len() + link.len() <= MAX_DETAIL_BYTES {
             (text, separator) = (text + &link, " · ");

@@ -1,49 +1,210 @@
-//! Writes the entry about the CronJobs that share a cause.
+//! Writes the entry about several CronJobs of an outbreak. None of them is shown under the output of another cause.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use super::outbreaks::{Ending, MemberId, Report};
-use super::{code_block, code_span};
-use crate::model::{Flavor, NotificationKind, ObjectKey};
-use crate::notify::text;
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::outbreak::{Condition, Member, MemberId, Outbreak, id_of};
+use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
+use crate::model::{CauseKey, Flavor, Notification, NotificationKind, ObjectKey};
+use crate::notify::text::{self, MessageContext};
 
 /// The limit for a list of CronJobs.
 const MAX_NAMES_BYTES: usize = 180;
 const MAX_NAMESPACES_BYTES: usize = 120;
-const MAX_LINE_BYTES: usize = 250;
+/// How many causes an entry about several shows, and the bytes that their outputs share.
+const MOST_CAUSES: usize = 4;
+const MAX_CAUSES_BYTES: usize = 640;
 /// The limit for commands that name each CronJob.
 const MAX_COMMANDS_BYTES: usize = 300;
 /// The same for the repair of lapses, which no selector can replace.
 const MAX_REPAIR_BYTES: usize = 600;
 
-pub(super) fn entry(report: &Report) -> String {
-    let cause = report.cause.word.as_ref().map(|word| format!(": {}", code_span(word, 60))).unwrap_or_default();
-    let since = text::timestamp(report.since);
-    let remark = match (report.lines_differ, &report.cause.lapse) {
-        (false, _) => "",
-        (true, Some(_)) => "\nThat is the message of one of them.",
-        (true, None) => "\nThe others differ only in numbers or names.",
-    };
-    let line = code_block(&report.line, MAX_LINE_BYTES).map(|block| block + remark);
-    let mut lines = Vec::new();
-    if !report.news.is_empty() {
-        lines.push(format!("*{}*{cause} (since {since})", subject(report.affected.len(), report.cause.kind)));
-        lines.extend(line.clone());
-        lines.push(format!("Latest: {}", names(&report.news)));
-        lines.push(format!("Namespaces: {}", namespaces(&report.affected)));
+/// The state of one or more causes at an update of their outbreak.
+pub(super) struct Report {
+    /// All that have had one of those causes, sorted.
+    pub(super) members: Vec<Member>,
+    /// Those that the update is about, in the order of their notifications.
+    pub(super) news: Vec<Member>,
+    has_several_causes: bool,
+}
+
+/// A part of an entry.
+enum Part {
+    Needed(String),
+    /// It is left out if the entry would be too long.
+    Optional(String),
+}
+
+impl Report {
+    pub(super) fn new(outbreak: &Outbreak, notifications: &[Arc<Notification>]) -> Self {
+        let mut seen = FxHashSet::default();
+        let distinct = notifications.iter().filter(|notification| seen.insert(&notification.uid));
+        let news = Vec::from_iter(distinct.filter_map(|it| outbreak.members.get(&id_of(it))).cloned());
+        let has_several_causes = news.iter().any(|member| !member.has_cause(&news[0].cause));
+        let is_covered =
+            |member: &&Member| has_several_causes || news.first().is_some_and(|it| member.has_cause(&it.cause));
+        Self { members: outbreak.members.values().filter(is_covered).cloned().collect(), news, has_several_causes }
     }
-    if let Some(ending) = &report.ending {
-        lines.push(outcome(ending));
-        if report.news.is_empty() {
-            lines.push(format!("They had {} since {since}{cause}", participle(report.cause.kind)));
-            lines.extend(line);
+
+    pub(super) fn entry(&self, context: MessageContext) -> String {
+        let Some(example) = example_of(&self.members) else { return String::new() };
+        let (kind, word) = (example.problem.kind, &example.problem.cause);
+        let word = word.as_ref().map(|word| format!(": {}", code_span(word, 60))).unwrap_or_default();
+        let remark = if self.has_several_causes { " with different causes" } else { "" };
+        let affected = self.affected();
+        let new_problems = cronjobs(&self.news, |it| !it.condition.has_ended());
+        let has_ending = new_problems.len() < self.news.len();
+
+        let mut parts = Vec::new();
+        if has_ending {
+            parts.push(Part::Needed(self.outcome()));
         }
-        lines.extend((!ending.news.is_empty()).then(|| format!("Latest recoveries: {}", names(&ending.news))));
-        lines.extend((!ending.broken.is_empty()).then(|| format!("Still broken: {}", names(&ending.broken))));
+        if new_problems.is_empty() {
+            let since = since(&self.members);
+            parts.push(Part::Needed(format!("They had {}{remark} since {since}{word}", participle(kind))));
+        } else {
+            let (subject, since) = (subject(affected.len(), kind), since(&affected));
+            parts.push(Part::Needed(format!("*{subject}{remark}*{word} (since {since})")));
+        }
+        if self.has_several_causes {
+            parts.extend(self.some_causes(context));
+        } else {
+            parts.push(Part::Needed(format!("For example {}:", code_span(&example.problem.cronjob.to_string(), 120))));
+            parts.extend(evidence(&example.problem, context, MAX_SHARED_OUTPUT_BYTES).map(Part::Needed));
+            parts.extend(named("Latest", &new_problems));
+        }
+        if has_ending {
+            parts.extend(named("Latest recoveries", &cronjobs(&self.news, |it| it.condition == Condition::Recovered)));
+            parts.extend(named("Still broken", &self.in_condition(Condition::Broken)));
+        }
+        if !new_problems.is_empty() {
+            parts.push(Part::Optional(format!("Namespaces: {}", namespaces(&cronjobs(&affected, |_| true)))));
+        }
+        parts.extend(self.next_step(&example.problem, has_ending).map(Part::Needed));
+        let text = joined(parts);
+        if self.has_several_causes { text } else { with_links(text, &example.problem, context) }
     }
-    lines.extend(next_step(report));
-    lines.join("\n")
+
+    /// The members that still have the problem, as far as the receiver has been notified.
+    fn affected(&self) -> Vec<Member> {
+        let has_lapses = self.members.iter().any(|member| member.has_lapse);
+        let is_affected = |member: &&Member| if has_lapses { member.has_lapse } else { !member.condition.has_ended() };
+        self.members.iter().filter(is_affected).cloned().collect()
+    }
+
+    fn in_condition(&self, condition: Condition) -> Vec<ObjectKey> {
+        let mut cronjobs = cronjobs(&self.members, |member| member.condition == condition);
+        cronjobs.sort();
+        cronjobs
+    }
+
+    /// The causes with the most new problems, each with its own CronJobs.
+    fn some_causes(&self, context: MessageContext) -> Vec<Part> {
+        let mut by_cause: FxHashMap<&CauseKey, Vec<Member>> = FxHashMap::default();
+        for member in self.news.iter().filter(|member| !member.condition.has_ended()) {
+            by_cause.entry(&member.cause).or_default().push(member.clone());
+        }
+        let mut groups = Vec::from_iter(by_cause.into_values());
+        groups.sort_by_key(|group| (Reverse(group.len()), group[0].problem.cronjob.clone()));
+        let others = groups.split_off(groups.len().min(MOST_CAUSES)).concat();
+        let mut parts = Vec::new();
+        for group in &groups {
+            let names = group.iter().map(|member| code_span(&member.problem.cronjob.to_string(), 120));
+            let shown =
+                evidence(&group[0].problem, context, MAX_CAUSES_BYTES / groups.len().max(2)).unwrap_or_default();
+            parts.push(Part::Optional(format!("{}:\n{shown}", list(names, MAX_NAMESPACES_BYTES))));
+        }
+        parts.extend(named("With other causes", &cronjobs(&others, |_| true)));
+        parts
+    }
+
+    fn outcome(&self) -> String {
+        let mut parts = vec![format!("*{} recovered*", count(self.in_condition(Condition::Recovered).len()))];
+        for (condition, words) in [
+            (Condition::Deleted, "deleted without recovering"),
+            (Condition::Acknowledged, "suspended or no longer watched"),
+            (Condition::Broken, "still broken"),
+        ] {
+            let cronjobs = self.in_condition(condition).len();
+            if cronjobs > 0 {
+                parts.push(format!("{cronjobs} {words}"));
+            }
+        }
+        parts.join(", ")
+    }
+
+    /// The repair of a lapse, the command that runs the remaining CronJobs again once recoveries have begun, or else
+    /// the one that lists them.
+    fn next_step(&self, example: &Notification, has_ending: bool) -> Option<String> {
+        let lapsed = Vec::from_iter(self.members.iter().filter(|it| it.has_lapse).map(|it| id_of(&it.problem)));
+        if let Some(lapse) = &example.lapse
+            && !lapsed.is_empty()
+            && !self.has_several_causes
+        {
+            return Some(repair_step(&lapse.repair, &lapsed));
+        }
+        let remaining =
+            if has_ending { self.in_condition(Condition::Broken) } else { cronjobs(&self.affected(), |_| true) };
+        let first = &remaining.first()?.namespace;
+        let is_one_namespace = remaining.iter().all(|cronjob| cronjob.namespace == *first);
+        let scope = if is_one_namespace { format!("-n {first}") } else { "--all-namespaces".to_owned() };
+        // The recovery from one cause says nothing about another.
+        if !has_ending || self.has_several_causes || example.kind == NotificationKind::Stuck {
+            return Some(format!("Next: {}", code_span(&format!("kubectl cron list {scope} --unhealthy"), 200)));
+        }
+        if let Some(commands) = commands_by_name(&remaining) {
+            return Some(format!("Run them again: {}", code_span(&commands, MAX_COMMANDS_BYTES)));
+        }
+        let (like, since) = (&example.cronjob, since(&self.members));
+        let command = format!("kubectl cron trigger --failed {scope} --like {like} --since {since}");
+        Some(format!("Run them again: {}", code_span(&command, MAX_COMMANDS_BYTES)))
+    }
+}
+
+/// The member whose output and links are shown: a broken one if there is any, and preferably of a scheduled run.
+fn example_of(members: &[Member]) -> Option<&Member> {
+    members.iter().min_by_key(|it| {
+        (!it.has_lapse, it.condition != Condition::Broken, it.condition.has_ended(), it.problem.request.is_some())
+    })
+}
+
+/// The excerpt of the output, below the message unless that only has an exit code.
+fn evidence(problem: &Notification, context: MessageContext, bytes: usize) -> Option<String> {
+    let output = context.termination_message(problem).filter(|_| problem.lapse.is_none());
+    let Some(output) = output else { return code_block(problem.message.as_deref()?, bytes) };
+    let excerpt = code_block(&output, bytes)?;
+    match &problem.message {
+        Some(message) if problem.symptoms(false).cause().is_some() => {
+            Some(format!("{}\n{excerpt}", code_span(message, bytes / 2)))
+        }
+        _ => Some(excerpt),
+    }
+}
+
+fn joined(mut parts: Vec<Part>) -> String {
+    loop {
+        let lines = parts.iter().map(|(Part::Needed(line) | Part::Optional(line))| line.as_str());
+        let text = Vec::from_iter(lines).join("\n");
+        match parts.iter().rposition(|part| matches!(part, Part::Optional(_))) {
+            Some(last) if text.len() > MAX_DETAIL_BYTES => _ = parts.remove(last),
+            _ => return text,
+        }
+    }
+}
+
+fn cronjobs(members: &[Member], is_wanted: impl Fn(&Member) -> bool) -> Vec<ObjectKey> {
+    members.iter().filter(|member| is_wanted(member)).map(|member| member.problem.cronjob.clone()).collect()
+}
+
+fn since(members: &[Member]) -> String {
+    members.iter().map(|member| member.since).min().map(text::timestamp).unwrap_or_default()
+}
+
+fn named(label: &str, cronjobs: &[ObjectKey]) -> Option<Part> {
+    (!cronjobs.is_empty()).then(|| Part::Optional(format!("{label}: {}", names(cronjobs))))
 }
 
 fn count(cronjobs: usize) -> String {
@@ -57,41 +218,6 @@ fn subject(cronjobs: usize, kind: NotificationKind) -> String {
 
 fn participle(kind: NotificationKind) -> &'static str {
     if kind == NotificationKind::Stuck { "been stuck" } else { text::predicate(kind) }
-}
-
-fn outcome(ending: &Ending) -> String {
-    let mut parts = vec![format!("*{} recovered*", count(ending.recovered))];
-    if ending.deleted > 0 {
-        parts.push(format!("{} deleted without recovering", ending.deleted));
-    }
-    if ending.acknowledged > 0 {
-        parts.push(format!("{} suspended or no longer watched", ending.acknowledged));
-    }
-    if !ending.broken.is_empty() {
-        parts.push(format!("{} still broken", ending.broken.len()));
-    }
-    parts.join(", ")
-}
-
-/// The command that runs the remaining CronJobs again once recoveries have begun, or else the one that lists them.
-fn next_step(report: &Report) -> Option<String> {
-    if let Some((_, repair)) = &report.cause.lapse
-        && !report.lapsed.is_empty()
-    {
-        return Some(repair_step(repair, &report.lapsed));
-    }
-    let remaining = report.ending.as_ref().map_or(&report.affected, |ending| &ending.broken);
-    let first = &remaining.first()?.namespace;
-    let is_one_namespace = remaining.iter().all(|cronjob| cronjob.namespace == *first);
-    let scope = if is_one_namespace { format!("-n {first}") } else { "--all-namespaces".to_owned() };
-    if report.ending.is_none() || report.cause.kind == NotificationKind::Stuck {
-        return Some(format!("Next: {}", code_span(&format!("kubectl cron list {scope} --unhealthy"), 200)));
-    }
-    if let Some(commands) = commands_by_name(remaining) {
-        return Some(format!("Run them again: {}", code_span(&commands, MAX_COMMANDS_BYTES)));
-    }
-    let command = format!("kubectl cron trigger --failed {scope} --since {}", text::timestamp(report.since));
-    Some(format!("Run them again, with any others that have failed since: {}", code_span(&command, 200)))
 }
 
 /// One command line that repairs the sorted `lapsed`, or as many as fit. `--all` would include other teams' CronJobs.

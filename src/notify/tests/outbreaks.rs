@@ -55,6 +55,10 @@ async fn nothing_but_the_same_error_line_shows_a_shared_cause() {
         [None, None],
         [Some("starting"), Some("starting")],
         [Some("Error: exit status 2"), Some("Error: exit status 2")],
+        [
+            Some("curl: (22) The requested URL returned error: 503"),
+            Some("curl: (22) The requested URL returned error: 401"),
+        ],
         [Some("error: cannot connect to db1"), Some("error: cannot connect to redis6")],
     ];
     for outputs in pairs {
@@ -95,7 +99,8 @@ async fn an_outage_of_an_hour_gives_at_most_ten_posts() {
         let posts = posts(&rig);
         assert!(posts.len() <= 10 && posts.iter().all(|(_, post)| post.len() < 2000), "{posts:#?}");
         let end = &posts.last().unwrap().1;
-        let rerun = "`kubectl cron trigger --failed --all-namespaces --since 2026-03-01T02:00:00Z`";
+        let rerun =
+            "`kubectl cron trigger --failed --all-namespaces --like team-0/sync-480 --since 2026-03-01T02:00:00Z`";
         for part in ["*480 CronJobs recovered*, 20 still broken", "Still broken: `team-0/sync-480`", REFUSED, rerun] {
             assert!(end.contains(part), "{part} is not in {end}");
         }
@@ -162,4 +167,84 @@ async fn each_receiver_counts_only_its_own_namespaces() {
     sleep_secs(60).await;
     let post = rig.accepted("team-1")[0].text("/text");
     assert!(post.contains("*10 CronJobs failed*: `OOMKilled`") && !post.contains("team-0"), "{post}");
+}
+
+fn refuse_at(rig: &Rig, cronjob: &str, host: &str) {
+    fail(
+        rig,
+        cronjob,
+        1,
+        Some(&format!("error: connection to server at {host}, port 5432 failed: Connection refused")),
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_in_staging_delays_neither_the_failure_nor_the_recovery_of_production() {
+    let rig = rig();
+    for index in 0..50 {
+        refuse_at(&rig, &format!("staging/digest-{index}"), "db.staging.svc");
+        sleep_secs(if index < 40 { 30 } else { 0 }).await;
+    }
+    let before = posts(&rig).len();
+    for _relapse in 0..2 {
+        let run = u32::try_from(posts(&rig).len()).unwrap();
+        fail(
+            &rig,
+            "prod/payouts",
+            run,
+            Some("error: connection to server at db.prod.svc, port 5432 failed: Connection refused"),
+        );
+        sleep_secs(30).await;
+        rig.send("prod/payouts", run + 1, Recovered);
+        sleep_secs(30).await;
+    }
+    let posts = posts(&rig).split_off(before);
+    assert_eq!(posts.len(), 4, "{posts:#?}");
+    for pair in posts.chunks(2) {
+        let (_, own_entry) = pair[0].1.split_once("CronJob `prod/payouts` *failed*").unwrap();
+        assert!(own_entry.contains("db.prod.svc") && pair[1].1.contains("`prod/payouts` *recovered*"), "{pair:#?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn an_hour_of_causes_that_are_only_alike_gives_at_most_ten_posts() {
+    for (causes, is_oom_kill) in [(500, false), (500, true), (2, false), (5, true)] {
+        for gap_ms in [0, 600, 7200] {
+            let rig = rig();
+            for kind in [Failed, Recovered] {
+                for index in 0..500 {
+                    let cronjob = format!("team-{}/sync-{index}", index % causes);
+                    match kind {
+                        Failed if !is_oom_kill => refuse_at(&rig, &cronjob, &format!("db-{}.example", index % causes)),
+                        _ => _ = rig.send(&cronjob, 1, kind),
+                    }
+                    tokio::time::sleep(Duration::from_millis(gap_ms)).await;
+                }
+                tokio::time::sleep(Duration::from_millis(3_600_000 - 500 * gap_ms)).await;
+            }
+            sleep_secs(3600).await;
+            let posts = posts(&rig);
+            assert!(posts.len() <= 10, "{causes} causes, every {gap_ms} ms: {posts:#?}");
+            assert!(posts.iter().all(|(_, post)| post.len() < 2000), "{posts:#?}");
+            assert!(!posts.iter().any(|(_, post)| post.contains("*500 CronJobs failed*:")), "{posts:#?}");
+            assert_eq!(rig.counts("slack"), [1000, 0, 0]);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_post_about_recoveries_leads_with_them_and_shows_a_member_that_is_still_broken() {
+    let mut value = receivers(&["slack"]);
+    value["receivers"][0]["terminationMessages"] = true.into();
+    value["links"] = json!([{"name": "logs", "url": "https://logs.example/${cronJob}"}]);
+    let rig = Rig::new(value);
+    (0..6).for_each(|index| refuse(&rig, index, 1));
+    sleep_secs(60).await;
+    (0..6).for_each(|index| _ = rig.send(&cronjob(index), 2, Recovered));
+    refuse(&rig, 6, 1);
+    sleep_secs(180).await;
+    let post = &posts(&rig)[1].1;
+    assert!(post.starts_with("*6 CronJobs recovered*, 1 still broken"), "{post}");
+    assert!(post.contains("starting\n02:00:06") && post.ends_with("<https://logs.example/sync-6|logs>"), "{post}");
 }

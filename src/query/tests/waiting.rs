@@ -6,7 +6,7 @@ use super::*;
 use crate::model::{Announcement, NotificationKind};
 
 /// A CronJob that this controller runs, with this `history` and a successful run at 08:00.
-fn named(name: &str, mut history: Value) -> Case {
+pub(super) fn named(name: &str, mut history: Value) -> Case {
     let mut case = Case::run_by(FIELD_MANAGER);
     (case.cronjob["metadata"]["name"], case.cronjob["metadata"]["uid"]) = (name.into(), name.into());
     (history["v"], history["uid"]) = (1.into(), name.into());
@@ -21,7 +21,7 @@ fn waiting(name: &str, upstream: &str) -> Case {
     named(name, json!({"blocked": blocked})).annotated("after", upstream)
 }
 
-fn started(mut case: Case, time: &str, is_running: bool) -> Case {
+pub(super) fn started(mut case: Case, time: &str, is_running: bool) -> Case {
     case.cronjob["status"]["lastScheduleTime"] = json!(at(time));
     if is_running {
         let name = job_name(case.cronjob["metadata"]["name"].as_str().unwrap(), at(time));
@@ -32,14 +32,14 @@ fn started(mut case: Case, time: &str, is_running: bool) -> Case {
     case
 }
 
-fn oom_killed() -> Case {
+pub(super) fn oom_killed() -> Case {
     let causes = json!([{"kind": "OOMKilled", "container": "main"}]);
     let history = json!({"causes": causes, "runs": [{"at": at("09:00"), "result": "failed", "cause": 0}]});
     started(named("extract", history), "09:00", false)
 }
 
 /// The snapshot of the first of `cases`, with all of them in its namespace.
-fn first_of(cases: &[Case]) -> CronJobSnapshot {
+pub(super) fn first_of(cases: &[Case]) -> CronJobSnapshot {
     cases[0].snapshot().among(&NamespaceSnapshot::new(cases.iter().map(Case::snapshot), true))
 }
 

@@ -130,7 +130,11 @@ impl Shared {
         let inherited = stored.conditions().filter(|condition| previous.is_none() && condition.is_open(now));
         let inherited = inherited.map(|condition| alert(condition, condition.health, condition.run.clone()));
         let (firing, inherited) = (&Vec::from_iter(firing), &Vec::from_iter(inherited));
-        notifier.set_alerts(&route, &Alerts { cronjob: (self.settings.flavor, &base.key), firing, inherited });
+        let has_recovered = history.reports.unsent.iter().any(|unsent| unsent.kind == NotificationKind::Recovered);
+        notifier.set_alerts(
+            &route,
+            &Alerts { cronjob: (self.settings.flavor, &base.key), firing, inherited, has_recovered },
+        );
 
         let unended: Vec<_> = history.incident().conditions().filter(|condition| condition.ended.is_none()).collect();
         let to = awaiting_end(&route, &unended);

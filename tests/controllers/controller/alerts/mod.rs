@@ -19,6 +19,7 @@ mod logs;
 mod masking;
 mod queues;
 mod receivers;
+mod recoveries;
 mod rejections;
 mod rewrites;
 mod stranded;

@@ -1,0 +1,75 @@
+//! Reads the logs that `list` and `trigger --failed` take their error lines from.
+
+use std::io::IsTerminal;
+use std::time::Duration;
+
+use clap::Args;
+use tokio::time::{sleep, timeout};
+
+use super::session::Session;
+use crate::cli::connection::LeaseArg;
+use crate::cli::terminal;
+use crate::client::{Client, CommandReporter};
+use crate::query::{Outputs, Problem, SharedSettings};
+
+/// How long a list waits for its error lines.
+pub(super) const READ_WITHIN: Duration = Duration::from_secs(5);
+const PROGRESS_EVERY: Duration = Duration::from_millis(250);
+
+#[derive(Debug, Args)]
+pub(super) struct ReadLogsArg {
+    /// Show the error line of each failure, and put equal causes together. It reads logs for up to five seconds.
+    /// Default: true if the failures are listed on a terminal.
+    #[arg(long, value_name = "BOOL", default_missing_value = "true", num_args = 0..=1, require_equals = true)]
+    read_logs: Option<bool>,
+}
+
+impl ReadLogsArg {
+    pub(super) fn is_on(&self, lists_failures: bool) -> bool {
+        self.read_logs.unwrap_or(lists_failures && std::io::stdout().is_terminal())
+    }
+}
+
+impl Session {
+    /// Gives `problems` the outputs that can be read within `limit`. Returns false if the user may read none.
+    pub(super) async fn read_outputs(&self, lease: &LeaseArg, problems: Vec<&mut Problem>, limit: Duration) -> bool {
+        let wanted = Vec::from_iter(problems.iter().map(|problem| Problem::clone(problem)));
+        let (outputs, mut settings) = (Outputs::default(), SharedSettings::default());
+        if outputs.counts(&wanted).wanted == 0 {
+            return true;
+        }
+        let read = async {
+            settings = self.settings(lease).await;
+            let client = Client { mask: settings.mask.clone(), ..self.client.clone() };
+            outputs.read(&client, &wanted, self.as_of.now).await;
+        };
+        let show_progress = async {
+            loop {
+                sleep(PROGRESS_EVERY).await;
+                let counts = outputs.counts(&wanted);
+                terminal::progress(&format!("Reading logs: {} of {}", counts.wanted - counts.open, counts.wanted));
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = timeout(limit, read) => terminal::progress(""),
+            () = show_progress => {}
+        }
+
+        problems.into_iter().for_each(|problem| outputs.fill(problem, &settings.mask));
+        let counts = outputs.counts(&wanted);
+        if counts.open > 0 {
+            terminal::note(format!(
+                "{} of {} logs could not be read in time; `explain` reads one.",
+                counts.open, counts.wanted
+            ));
+        }
+        if let Some(config_map) = settings.forbidden.filter(|_| counts.found > 0) {
+            self.report.warning(format!(
+                "you may not read the ConfigMap {config_map}, so any masking patterns of your administrator are not \
+                 applied to the error lines"
+            ));
+        }
+        counts.found > 0 || counts.forbidden == 0
+    }
+}

@@ -1,0 +1,177 @@
+//! `trigger --failed`: lists the CronJobs that need another run with their causes, and asks whether to start them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+
+use super::error_lines::READ_WITHIN;
+use super::session::Session;
+use super::when::{Direction, When};
+use crate::cli::connection::LeaseArg;
+use crate::cli::terminal;
+use crate::client::{CommandReporter, CommandScope, DryRun, Selection};
+use crate::model::{CauseKey, ObjectKey, shortened};
+use crate::query::{self, CronJobSnapshot, Evidence, Hindrance, Problem, Unrepaired, group_by_cause, text};
+
+const MESSAGE_BYTES: usize = 120;
+/// With `--like` the logs decide what runs, so they get more time.
+const COMPARE_WITHIN: Duration = Duration::from_secs(60);
+
+/// The flags of `--failed`.
+pub(super) struct Choice {
+    pub(super) selection: Selection,
+    pub(super) since: Option<When>,
+    pub(super) like: Option<ObjectKey>,
+    pub(super) reads_logs: bool,
+    pub(super) lease: LeaseArg,
+}
+
+struct Candidate {
+    snapshot: CronJobSnapshot,
+    run: Unrepaired,
+}
+
+impl Choice {
+    /// Lists the CronJobs to run, and returns them once the user has agreed.
+    pub(super) async fn confirmed(&self, session: &mut Session, yes: bool) -> anyhow::Result<Vec<CronJobSnapshot>> {
+        let mut chosen = self.list(session).await?;
+        if chosen.is_empty() {
+            terminal::note(format!("No CronJob in {} is to be run again now.", session.scope));
+        } else if !yes && session.client.dry_run == DryRun::None {
+            if !terminal::confirm(&format!("Start a run of {} now?", count(chosen.len())))? {
+                bail!("nothing was started; --yes skips the question");
+            }
+            chosen = self.unchanged(session, &chosen).await?;
+        }
+        Ok(chosen.into_iter().map(|candidate| candidate.snapshot).collect())
+    }
+
+    /// The answer may have taken minutes, in which a CronJob has run, has failed for another cause or was suspended.
+    async fn unchanged(&self, session: &mut Session, agreed: &[Candidate]) -> anyhow::Result<Vec<Candidate>> {
+        session.update_time().await?;
+        let identity = |it: &Candidate| (it.snapshot.cronjob.uid.clone(), self.like.is_some().then_some(it.run.at));
+        let agreed = BTreeSet::from_iter(agreed.iter().map(identity));
+        let (mut current, _) = self.read(session).await?;
+        current.retain(|candidate| candidate.run.hindrance.is_none() && agreed.contains(&identity(candidate)));
+        if current.len() < agreed.len() {
+            terminal::note(format!("Leaving out {} that changed meanwhile.", count(agreed.len() - current.len())));
+        }
+        Ok(current)
+    }
+
+    /// The selected CronJobs that have an unrepaired run, and those that have none.
+    async fn read(&self, session: &Session) -> anyhow::Result<(Vec<Candidate>, Vec<CronJobSnapshot>)> {
+        let (snapshots, as_of) = (session.snapshots(&self.selection).await?, session.as_of);
+        let evidence = Evidence::read_many(&session.client, &snapshots, as_of).await;
+        let (mut candidates, mut others) = (Vec::new(), Vec::new());
+        for snapshot in snapshots {
+            let since = self.since.map(|since| since.period(as_of.now, session.zone(&snapshot), Direction::Past).0);
+            match snapshot.unrepaired(as_of, &evidence) {
+                Some(run) if Some(run.at) >= since => candidates.push(Candidate { snapshot, run }),
+                _ => others.push(snapshot),
+            }
+        }
+        Ok((candidates, others))
+    }
+
+    /// Prints a line for each CronJob that is left out and for each that is chosen, and returns the latter.
+    async fn list(&self, session: &Session) -> anyhow::Result<Vec<Candidate>> {
+        let (mut candidates, others) = self.read(session).await?;
+        if matches!(self.selection, Selection::Names(_)) {
+            others.iter().for_each(|snapshot| leave_out(session, snapshot, "it has no failed or missed run to repeat"));
+        }
+        candidates.retain(|Candidate { snapshot, run }| {
+            run.hindrance
+                .iter()
+                .for_each(|hindrance| leave_out(session, snapshot, &advice(session, snapshot, hindrance)));
+            run.hindrance.is_none()
+        });
+        let mut problems = Vec::from_iter(candidates.iter_mut().map(|candidate| &mut candidate.run.problem));
+        if let Some(like) = &self.like {
+            let mut model = last_problem(session, like).await?;
+            problems.push(&mut model);
+            let may_read = session.read_outputs(&self.lease, problems, COMPARE_WITHIN).await;
+            let hint = if may_read { "" } else { ", and you may not read its log" };
+            let cause = model.cause();
+            let cause = cause.with_context(|| format!("--like: no more than an exit code is known of {like}{hint}"))?;
+            self.keep_like(session, &mut candidates, &cause);
+        } else if self.reads_logs {
+            session.read_outputs(&self.lease, problems, READ_WITHIN).await;
+        }
+
+        let grouped = group_by_cause(candidates, |candidate| Some(&candidate.run.problem));
+        for (Candidate { snapshot, run }, group) in &grouped {
+            let (ago, message) = (text::relative(run.at, session.as_of.now), run.problem.message.clone());
+            let group = group.map(|group| format!(", group {}", group.number)).unwrap_or_default();
+            let line = run.problem.error_line().map(|line| format!(": {line}")).unwrap_or_default();
+            session.report.info(format!(
+                "{}, {ago}{group}: {}{line}",
+                snapshot.cronjob,
+                shortened(message, MESSAGE_BYTES)
+            ));
+        }
+        if grouped.iter().any(|(_, group)| group.is_some_and(|group| group.size < grouped.len())) {
+            terminal::note("To run only one group, add --like NAMESPACE/NAME with one of its CronJobs.");
+        }
+        Ok(grouped.into_iter().map(|(candidate, _)| candidate).collect())
+    }
+
+    fn keep_like(&self, session: &Session, candidates: &mut Vec<Candidate>, wanted: &CauseKey) {
+        candidates.retain(|Candidate { snapshot, run }| {
+            let cause = run.problem.cause();
+            let is_same = cause.as_ref() == Some(wanted);
+            if cause.is_none() {
+                let explain = session.client.invocation.own(&format!("explain {}", snapshot.cronjob.arguments()));
+                leave_out(
+                    session,
+                    snapshot,
+                    &format!("its failure cannot be compared without an error line; see `{explain}`"),
+                );
+            } else if !is_same && matches!(self.selection, Selection::Names(_)) {
+                leave_out(session, snapshot, "it has another cause");
+            }
+            is_same
+        });
+    }
+}
+
+/// The problem of the CronJob that `--like` names, which need not be among the selected ones.
+async fn last_problem(session: &Session, like: &ObjectKey) -> anyhow::Result<Problem> {
+    let scope = CommandScope { api: session.scope.api, namespaces: vec![Some(like.namespace.to_string())] };
+    let selection = Selection::Names(vec![like.name.to_string()]);
+    let snapshots =
+        query::read_snapshots(&session.client, &scope, &selection, &session.report).await.context("--like")?;
+    let snapshot = snapshots.first().with_context(|| format!("--like: {like} cannot be read"))?;
+    let evidence = Evidence::read(&session.client, snapshot).await;
+    snapshot
+        .last_problem(session.as_of, &evidence)
+        .with_context(|| format!("--like: {like} has no failed or missed run"))
+}
+
+fn leave_out(session: &Session, snapshot: &CronJobSnapshot, why: &str) {
+    session.report.info(format!("{} is left out: {why}", snapshot.cronjob));
+}
+
+/// Why the CronJob is left out, and what to run next.
+fn advice(session: &Session, snapshot: &CronJobSnapshot, hindrance: &Hindrance) -> String {
+    let command = |verb: &str| session.client.invocation.own(&format!("{verb} {}", snapshot.cronjob.arguments()));
+    let again = command("trigger --failed");
+    match hindrance {
+        Hindrance::OnlyManual => {
+            format!("only a manual run has failed. To repeat that, add its --env to `{}`", command("trigger"))
+        }
+        Hindrance::Suspended => format!("it is suspended; see `{}`", command("resume")),
+        Hindrance::Paused => format!("it is paused; see `{}`", command("explain")),
+        Hindrance::Frozen => format!("a change freeze is in effect. After that, run `{again}`"),
+        Hindrance::Excluded => format!("its annotation exclude lists the present time. After that, run `{again}`"),
+        Hindrance::Running => "it is running".to_owned(),
+        Hindrance::Upstream(name) => {
+            format!("it runs after {name}, which has not succeeded yet. After that, run `{again}`")
+        }
+    }
+}
+
+fn count(cronjobs: usize) -> String {
+    if cronjobs == 1 { "1 CronJob".to_owned() } else { format!("{cronjobs} CronJobs") }
+}

@@ -1,0 +1,35 @@
+//! Which CronJobs `trigger --failed` chooses, at 09:30.
+
+use super::waiting::{first_of, named, oom_killed, started};
+use super::*;
+
+/// Whether the first of `cases` runs again.
+fn is_chosen(cases: &[Case]) -> bool {
+    first_of(cases).unrepaired(as_of("09:30"), &Evidence::default()).is_some_and(|run| run.hindrance.is_none())
+}
+
+#[test]
+fn only_a_scheduled_failure_is_repeated_and_any_success_repairs_it() {
+    for (scheduled, manual, expected) in
+        [("succeeded", "failed", false), ("failed", "failed", true), ("failed", "succeeded", false)]
+    {
+        let runs = json!([{"at": at("09:00"), "result": scheduled}, {"at": at("09:10"), "request": "trial", "result": manual}]);
+        let case = started(named("restore", json!({"runs": runs})), "09:00", false);
+        assert_eq!(is_chosen(&[case]), expected, "{scheduled}, then {manual}");
+    }
+}
+
+#[test]
+fn an_excluded_time_is_respected() {
+    assert!(is_chosen(&[oom_killed().annotated("exclude", "2026-03-03")]));
+    assert!(!is_chosen(&[oom_killed().annotated("exclude", "2026-03-02")]));
+}
+
+#[test]
+fn a_dependent_waits_for_the_success_of_its_upstream() {
+    let skipped = json!({"at": at("09:00"), "result": "skipped", "reason": "Dependency", "after": "extract"});
+    let load = named("load", json!({"runs": [skipped]})).annotated("after", "extract");
+    assert!(!is_chosen(&[load.clone(), oom_killed()]));
+    let runs = json!([{"at": at("09:00"), "result": "failed"}, {"at": at("09:20"), "request": "again", "result": "succeeded"}]);
+    assert!(is_chosen(&[load, started(named("extract", json!({"runs": runs})), "09:00", false)]));
+}
