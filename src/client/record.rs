@@ -29,6 +29,8 @@ pub(crate) struct CronJobRecord {
     pub(crate) suspended_by: Option<String>,
     /// When that manager last wrote, which is no earlier than the suspension.
     pub(crate) suspended_at: Option<WallTime>,
+    /// When a manager of any field of the spec last wrote.
+    pub(crate) spec_written_at: Option<WallTime>,
     /// When our controller last wrote to the CronJob.
     written_by_us: Option<WallTime>,
     /// The whole object as JSON text, if the command needs it. A parsed `Value` would take many times the memory.
@@ -92,10 +94,12 @@ impl CronJobRecord {
         };
         let written_by_us =
             managers.iter().filter(|entry| entry.manager == FIELD_MANAGER).filter_map(|entry| entry.time).max();
+        let spec_managers = managers.iter().filter(|entry| entry.fields_v1.get().contains(r#""f:spec""#));
+        let spec_written_at = spec_managers.filter_map(|entry| entry.time).max();
         let suspender = managers.into_iter().find(|entry| object.spec.suspend && owns_suspend(entry));
         let suspended_at = suspender.as_ref().and_then(|manager| manager.time);
         let suspended_by = suspender.map(|manager| manager.manager);
-        Ok(Self { suspended_by, suspended_at, written_by_us, ..Self::of(flavor, object, controller) })
+        Ok(Self { suspended_by, suspended_at, spec_written_at, written_by_us, ..Self::of(flavor, object, controller) })
     }
 
     /// A record without any information from `managedFields`, for a CronJob whose controller is already known.
@@ -106,6 +110,7 @@ impl CronJobRecord {
             controller,
             suspended_by: None,
             suspended_at: None,
+            spec_written_at: None,
             written_by_us: None,
             text: None,
             marks: OnceLock::new(),

@@ -77,6 +77,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) suspended_by: Option<&'a str>,
     /// A time at which `spec.suspend` was already true.
     pub(crate) suspended_at: Option<WallTime>,
+    /// The last time at which the spec may have changed, if `managedFields` is known.
+    pub(crate) spec_written_at: Option<WallTime>,
     /// When this controller lost its leader, if it has none now.
     pub(crate) no_leader_since: Option<WallTime>,
     /// When the control plane was last down, as far as the caller knows.

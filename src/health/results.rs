@@ -89,9 +89,23 @@ impl Facts<'_> {
         reasons
     }
 
+    fn may_miss_success(&self) -> bool {
+        self.cronjob.job_ttl_s.is_some_and(|ttl_s| ttl_s < SHORTEST_RELIABLE_TTL_S)
+    }
+
+    /// The newest scheduled run, if its Job is gone and the status shows no success since its time.
+    pub(crate) fn run_without_success(&self) -> Option<HealthReason> {
+        let run = self.scheduled().next()?;
+        let is_repaired = self.cronjob.status.last_successful_time.max(self.repaired()) >= Some(run.scheduled_time);
+        let is_gone = run.outcome == RunOutcome::Unknown && run.source == RunSource::Inferred;
+        let message = "Its status shows no success for the last scheduled run, whose Job is deleted";
+        (is_gone && !is_repaired && !self.may_miss_success())
+            .then(|| HealthReason::about(Health::Failing, message, run))
+    }
+
     /// The reason `Failing`, if only the status is left of the runs, and it shows no success for two or more of them.
     fn failing_by_status(&self) -> Option<HealthReason> {
-        if self.cronjob.job_ttl_s.is_some_and(|ttl_s| ttl_s < SHORTEST_RELIABLE_TTL_S) {
+        if self.may_miss_success() {
             return None;
         }
         let last_success = self.cronjob.status.last_successful_time;
@@ -133,13 +147,14 @@ impl Facts<'_> {
         if resumed.max(skipped).max(history.edited_at()) > Some(since) {
             return None;
         }
-        // Without a history, only a late start shows the end of a suspension or an edit of the schedule.
+        // Without a history, a late start suggests the end of a suspension or an edit of the schedule.
         let is_late = oldest.run.created() > oldest.run.scheduled_time + QUEUE_SHOWN_AFTER;
         let has_failed_pod = oldest.job?.progress.as_ref()?.failed_pods > 0;
         if is_late && !has_failed_pod && oldest.run.cause.is_none() {
             return None;
         }
-        self.plan.needed_for(oldest.run.scheduled_time - TimeDelta::seconds(1))
+        let previous = self.plan.needed_for(oldest.run.scheduled_time - TimeDelta::seconds(1));
+        previous.filter(|_| previous > self.spec_written_at)
     }
 
     /// The newest run, if another controller has missed it. That controller records no skips, and it gets [`GRACE`] in

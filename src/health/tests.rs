@@ -122,6 +122,7 @@ impl Case {
             lapse: None,
             suspended_by: None,
             suspended_at: None,
+            spec_written_at: None,
             no_leader_since: None,
             outage_end: self.outage_end,
             zone: Zone::UTC,

@@ -47,7 +47,13 @@ impl CronJobSnapshot {
         if let Some(reason) = newest_failure(&scheduled) {
             return Some(unrepaired(reason, analysis.hindrance(&scheduled, reason.run.at)));
         }
-        Some(unrepaired(newest_failure(&analysis.assess())?, Some(Hindrance::OnlyManual)))
+        let all = analysis.assess();
+        let manual = newest_failure(&all)?;
+        // By default one failed Job is kept, so a failed retry displaces that of the scheduled run.
+        Some(match analysis.facts(None).run_without_success() {
+            Some(reason) => unrepaired(&reason, analysis.hindrance(&scheduled, reason.run.at)),
+            None => unrepaired(manual, Some(Hindrance::OnlyManual)),
+        })
     }
 
     /// What `--like` compares with: the unrepaired problem, or else the last one, since a user may try one CronJob first.

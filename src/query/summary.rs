@@ -93,6 +93,7 @@ impl Analysis<'_> {
             lapse: snapshot.lapse(),
             suspended_by: snapshot.cronjob.suspended_by.as_deref(),
             suspended_at: snapshot.cronjob.suspended_at,
+            spec_written_at: snapshot.cronjob.spec_written_at,
             no_leader_since: snapshot.no_leader_since(),
             outage_end: None,
             zone: self.zone,

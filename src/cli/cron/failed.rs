@@ -159,7 +159,10 @@ fn advice(session: &Session, snapshot: &CronJobSnapshot, hindrance: &Hindrance) 
     let again = command("trigger --failed");
     match hindrance {
         Hindrance::OnlyManual => {
-            format!("only a manual run has failed. To repeat that, add its --env to `{}`", command("trigger"))
+            format!(
+                "only a manual run is known to have failed. To repeat that, add its --env to `{}`",
+                command("trigger")
+            )
         }
         Hindrance::Suspended => format!("it is suspended; see `{}`", command("resume")),
         Hindrance::Paused => format!("it is paused; see `{}`", command("explain")),

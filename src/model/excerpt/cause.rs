@@ -90,14 +90,15 @@ impl Symptoms<'_> {
 
         let mut lines = rank::ranked(&non_empty_lines(output));
         lines.retain(|line| line.form == Form::Message);
+        // They may name the cause without any word of an error.
+        let last_words = lines.iter().rposition(|line| !line.is_aside());
+        let last_words = last_words.filter(|last| Some(*last) > lines.iter().position(Line::reports_error));
         let mut nearby_hosts = Vec::new();
         let mut follows_error = false;
         for (index, line) in lines.iter().enumerate() {
             let previous = lines[..index].last();
             let is_detail = follows_error && previous.is_some_and(|previous| continues(previous, line));
-            // The last words may name the cause without any word of an error.
-            let is_last = index + 1 == lines.len() && !line.is_aside();
-            let is_error = line.reports_error() || is_detail || is_last;
+            let is_error = line.reports_error() || is_detail || Some(index) == last_words;
             if is_error {
                 errors.push(self.stable(line.text));
                 if !follows_error && let Some(previous) = previous {

@@ -19,9 +19,9 @@ static VOLATILE: Pattern = Pattern::new(
        | ^[IWEF]\d{4} \x20 [\d:.]+ \x20+ \d+                                  # klog's date, time and thread
        | \[ \d+x \] $ | \( \d+\x20failed\x20attempts \)                       # our own counts
        | (?: [\d.]{7,} | \[[\da-f:]+\] ) : \d+ \x20? -> )                     # the source of a connection
-     | (?: '@' | entry\x20for\x20host\x20" | (?i:\b(?:client|local|source|src|laddr)\w*) [\x20:=/"]+ )
-       ( \d+\.\d+\.\d+\.\d+ (?::\d+)? )
-     | (?i:\b(?:client|local|source|src)[\x20_]?port) [\x20:=]+ (\d+)
+     | (?: '@' | entry\x20for\x20host\x20" ) ( \d+\.\d+\.\d+\.\d+ )
+     | (?i:\b(?:client|local|source|src|laddr)\w*(?:\x20port)?) [\x20:=/"]+
+       ( (?: \d+\.\d+\.\d+\.\d+ : )? [3-6]\d{4} \b )                          # only an ephemeral port shows a source
      | \.(?:go|py|js|mjs|ts|rb|java|kt|rs|php|pl|c|cc|cpp|cs|sh|sql) ( (?::\d+)+ )
      | / tmp\.? ([\w]{6,})"#,
 );
@@ -211,23 +211,37 @@ impl Word<'_> {
 
     /// Whether this number tells one failure from another. Where its context does not say, its value decides.
     fn is_code(&self, is_about_connection: bool) -> bool {
-        let is_counted = self.rest.starts_with(' ') && (UNIT.is_match(self.next) || PLURAL.is_match(self.next));
-        let is_port = self.previous.eq_ignore_ascii_case("port");
-        // A log's prefix has the process or the thread, as in `[4711]`.
-        let is_tag = self.gap.ends_with(['[', '#']) && !BEFORE_CODE.is_match(self.previous);
-        if !is_port && (is_counted || is_tag || self.rest.starts_with(['%', '/']) || self.gap.ends_with('/')) {
+        const ALWAYS_BEFORE_CODE: [&str; 5] = ["port", "status", "code", "errno", "http"];
+        let is_http_status = matches!(self.text.parse(), Ok(301..=308 | 400..=431 | 451 | 499..=511 | 520..=530));
+        let is_named = ALWAYS_BEFORE_CODE.iter().any(|word| word.eq_ignore_ascii_case(self.previous));
+        if !is_named && self.is_amount() {
             return false;
         }
         if BEFORE_CODE.is_match(self.previous) {
             return self.text.len() <= 6 && !(self.gap.ends_with('[') && self.text.len() > 3);
         }
-        if BEFORE_ID.is_match(self.previous) || self.gap.ends_with("=(") {
+        let is_id = BEFORE_ID.is_match(self.previous) || self.gap.ends_with("=(");
+        if is_http_status {
+            return !is_id || self.gap.contains(':') || matches!(self.previous, "of" | "after" | "request");
+        }
+        // A log's prefix has the process or the thread, as in `[4711]`.
+        if is_id || self.gap.ends_with(['[', '#']) {
             return false;
         }
-        let is_http_status = matches!(self.text.parse(), Ok(301..=308 | 400..=431 | 451 | 499..=511 | 520..=530));
         let is_parenthesized = self.gap.ends_with('(') && self.text.len() <= 5;
         let may_be_port = is_about_connection && self.is_port_number() && !self.gap.contains('=');
-        is_http_status || is_parenthesized || may_be_port
+        is_parenthesized || may_be_port
+    }
+
+    /// Whether this number stands before what it counts, or is part of a fraction or a path.
+    fn is_amount(&self) -> bool {
+        let after_next = self.rest.strip_prefix(' ').and_then(|rest| rest.strip_prefix(self.next));
+        // In `result=401 attempts=3`, the next word begins another field.
+        let is_before_noun = after_next.is_some_and(|rest| !rest.starts_with('='));
+        is_before_noun && (UNIT.is_match(self.next) || PLURAL.is_match(self.next))
+            || self.rest.starts_with('%')
+            || self.rest.starts_with('/') && is_number(self.next)
+            || self.gap.ends_with('/')
     }
 
     /// What remains of a word that is neither a host nor a count.

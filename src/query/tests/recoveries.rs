@@ -34,3 +34,13 @@ fn with_one_success_a_run_is_hung_after_a_day_and_ten_times_that_success() {
         assert_eq!(health(&case, limit).0, Health::Blocked);
     }
 }
+
+#[test]
+fn the_first_run_after_an_edit_or_a_resumption_is_not_failing() {
+    for (edited, expected) in [("07:30", Health::Healthy), ("02:00", Health::Failing)] {
+        let mut case = Case::built_in().job("08:00", None);
+        let edit = json!({"manager": "kubectl-patch", "time": at(edited), "fieldsV1": {"f:spec": {"f:suspend": {}}}});
+        case.cronjob["metadata"]["managedFields"].as_array_mut().unwrap().push(edit);
+        assert_eq!(health(&case, at("08:30")).0, expected, "{edited}");
+    }
+}

@@ -33,3 +33,15 @@ fn a_dependent_waits_for_the_success_of_its_upstream() {
     let runs = json!([{"at": at("09:00"), "result": "failed"}, {"at": at("09:20"), "request": "again", "result": "succeeded"}]);
     assert!(is_chosen(&[load, started(named("extract", json!({"runs": runs})), "09:00", false)]));
 }
+
+#[test]
+fn a_failed_retry_does_not_hide_the_scheduled_failure_whose_job_it_has_displaced() {
+    for (last_success, expected) in [("07:05", true), ("08:05", false)] {
+        let mut case = Case::built_in().last_success(last_success).job("08:20", Some(("Failed", "08:25")));
+        case.jobs[0]["metadata"]["name"] = "retry".into();
+        case.jobs[0]["metadata"]["annotations"] = json!({"cronjob.kubernetes.io/instantiate": "manual"});
+        case.cronjob["status"]["lastScheduleTime"] = json!(at("08:00"));
+        let run = case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap();
+        assert_eq!(run.hindrance.is_none(), expected, "{last_success}");
+    }
+}
