@@ -108,6 +108,13 @@ mod tests {
     }
 
     #[test]
+    fn a_short_match_in_the_raw_line_leaves_other_numbers_whole() {
+        let line = r#"{"level":"error","msg":"10.0.1.15:5432 failed with 401","customer":1}"#;
+        let mask = Mask::new(&[r#""customer":(?<secret>\d+)"#.to_owned()]).0;
+        assert_eq!(masked(line, &mask, &[]), "error 10.0.1.15:5432 failed with 401 customer=***");
+    }
+
+    #[test]
     fn a_numeric_level_is_named_only_where_the_loggers_agree() {
         let text = |level: u32| of(&json!({"level": level, "msg": "m"}).to_string()).unwrap().into_string();
         assert_eq!([20, 40, 50, 200, 400].map(text), ["info m", "level=40 m", "error m", "info m", "error m"]);

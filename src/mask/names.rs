@@ -178,8 +178,9 @@ fn value_after(text: &str, name: &Range<usize>, strength: Strength) -> Option<Ra
     if NOT_A_VALUE.is_match(value) || strength == Strength::Ambiguous && !is_value_of_ambiguous_name(value) {
         return None;
     }
-    let is_missing_object = name_text.to_ascii_lowercase().trim_end_matches('s').ends_with("secret")
-        && !value.contains(char::is_uppercase)
+    let is_missing_object = matches!(&*name_text.to_ascii_lowercase(), "secret" | "secrets")
+        && !value.contains(|c: char| c.is_uppercase() || c == '_')
+        && !shape::is_token_like(value)
         && NOT_FOUND.is_match(&text[range.end..]);
     let mut masked = match separator {
         Separator::Prose if is_missing_object => None,

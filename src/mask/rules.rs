@@ -19,7 +19,7 @@ const fn only_if(applies: fn(&str) -> bool, pattern: &'static str) -> Rule {
     Rule { pattern: Pattern::new(pattern), applies }
 }
 
-static RULES: [Rule; 12] = [
+static RULES: [Rule; 13] = [
     // A private key, also with escaped line breaks, or cut off at either end.
     always(
         r"-----BEGIN [A-Z\x20]* PRIVATE \x20 KEY [A-Z\x20]* ----- (?:\s|\\+[rn])*
@@ -35,6 +35,12 @@ static RULES: [Rule; 12] = [
     ),
     // A user and a password that stand alone.
     only_if(is_token_but_no_id, r#"(?:^|[\s='"(<]) [a-z][\w.@-]* : ([^\s:/@'"<>(),]{12,}) (?:[\s'">),]|$)"#),
+    // Words in camel case are a password too where the text is about a login.
+    only_if(
+        shape::is_camel_case,
+        r#"(?: (?i: \b (?:log\x20?[io]n|credentials?|auth|authenticat\w+) ) :? (?:\x20\w+:?){0,3} [\x20='"(<]+ [a-z][\w.@-]*
+             | \b (?:admin|root|user) ) : ([A-Za-z\d]{12,}) (?:[\s'">),]|$)"#,
+    ),
     // Credentials in a header, after their scheme.
     always(
         r#"(?i) authorization [\\'"\]]* \x20* (?:=>|[:=,]) [\x20\[(]* b? [\\'"]*

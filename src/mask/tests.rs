@@ -201,6 +201,10 @@ fn names_stay_readable_unless_they_stand_where_a_secret_does() {
         ("https://hooks.example/CorrectHorseBatteryStaple", "https://hooks.example/***"),
         ("https://chat.example/xKqwPzrtLmnbVcxsQwrt", "https://chat.example/***"),
         ("token made-up-1 not found", "token *** not found"),
+        (r#"client_secret "made-up-1" not found"#, r#"client_secret "***" not found"#),
+        ("API secret made_up_4ec39hq1 not found", "API secret *** not found"),
+        ("login refused for app:CorrectHorseBatteryStaple", "login refused for app:***"),
+        ("tried admin:CorrectHorseBatteryStaple", "tried admin:***"),
         ("DB_PASSWORD=required", "DB_PASSWORD=***"),
     ]);
 }
