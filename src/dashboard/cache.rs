@@ -30,8 +30,16 @@ pub(super) struct Cache {
     leader: Mutex<Option<Leader>>,
     /// The URL templates for links to log stores and runbooks, or the error that makes them unusable.
     links: Mutex<Result<Links, String>>,
-    /// The administrator's masking patterns, once they are known. No log is read for the overview before that.
-    mask: Mutex<Option<Mask>>,
+    patterns: Mutex<Patterns>,
+}
+
+/// The administrator's masking patterns.
+#[derive(Clone, Default)]
+pub(super) struct Patterns {
+    /// No log is read for the overview until they are known.
+    pub(super) mask: Option<Mask>,
+    /// Why some may be missing.
+    pub(super) warning: Option<String>,
 }
 
 /// The objects of one API, in one namespace or in all.
@@ -77,7 +85,12 @@ impl Cache {
                 });
             }
         }
-        Self { partitions, leader: Mutex::default(), links: Mutex::new(Ok(Links::default())), mask: Mutex::default() }
+        Self {
+            partitions,
+            leader: Mutex::default(),
+            links: Mutex::new(Ok(Links::default())),
+            patterns: Mutex::default(),
+        }
     }
 
     /// Keeps checking that the API server responds; a 4xx status counts as a response. The watches cannot show that,
@@ -107,21 +120,28 @@ impl Cache {
         }
     }
 
-    /// Keeps `links` and `mask` up to date. It polls, so that the user needs only the `get` permission on the
+    /// Keeps `links` and `patterns` up to date. It polls, so that the user needs only the `get` permission on the
     /// controller's ConfigMap.
     pub(super) async fn poll_links(&self, options: &DashboardOptions) {
         loop {
-            let settings = read_settings(&options.client, options.lease.as_ref()).await;
-            if let Ok(settings) = &settings {
-                *self.mask.lock() = Some(settings.mask.clone());
+            match read_settings(&options.client, options.lease.as_ref()).await {
+                Ok(settings) => {
+                    let unread = settings.unread_patterns(&options.client, &options.scope, options.now()).await;
+                    let mistake = settings.mistake();
+                    *self.patterns() = Patterns { mask: Some(settings.mask), warning: unread.or(mistake.clone()) };
+                    *self.links() = mistake.map_or(Ok(settings.links), Err);
+                }
+                Err(error) => {
+                    self.patterns().warning = Some(format!("{error:#}"));
+                    *self.links() = Err(format!("{error:#}"));
+                }
             }
-            *self.links() = settings.map(|settings| settings.links).map_err(|error| format!("{error:#}"));
             tokio::time::sleep(LINKS_INTERVAL).await;
         }
     }
 
-    pub(super) fn mask(&self) -> Option<Mask> {
-        self.mask.lock().clone()
+    pub(super) fn patterns(&self) -> MutexGuard<'_, Patterns> {
+        self.patterns.lock()
     }
 
     pub(super) fn links(&self) -> MutexGuard<'_, Result<Links, String>> {

@@ -14,7 +14,7 @@ use super::chart::{Chart, MINUTES};
 use super::coordination::namespace_snapshot;
 use super::days::DayChart;
 use super::filter::{Column, Filter, HealthFilter, Sort};
-use super::frame::Frame;
+use super::frame::{Frame, Notice};
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
@@ -70,7 +70,7 @@ struct HealthCount {
 
 pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token: bool) -> Response {
     let (views, local) = (app.cache.views(&app.options), app.options.local);
-    let frame = Frame::new(&app.options, &views, filter.zone.unwrap_or(local));
+    let mut frame = Frame::new(&app.options, &views, filter.zone.unwrap_or(local));
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
@@ -90,7 +90,11 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
         return frame.message(StatusCode::OK, "No CronJobs", &text);
     }
 
-    if has_token && let Some(mask) = app.cache.mask() {
+    let patterns = app.cache.patterns().clone();
+    if has_token && let Some(text) = patterns.warning.filter(|_| all.iter().any(|row| row.summary.problem.is_some())) {
+        frame.notices.push(Notice { title: "Masking:".to_owned(), text, error: None });
+    }
+    if has_token && let Some(mask) = patterns.mask {
         let problems = all.iter_mut().filter_map(|row| row.summary.problem.as_mut()).collect();
         app.evidence.add_outputs(&app.options, mask, problems);
     }

@@ -107,3 +107,24 @@ async fn the_dashboard_reads_each_attempt_once_and_only_for_its_token() {
     assert!(!served.get("/", 200).await.contains("KeyError"));
     assert_eq!(log_reads(&cluster), 5);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn patterns_apply_beside_a_mistake_and_those_out_of_reach_get_a_warning() {
+    const CONFIG_MAP: &str = "/api/v1/namespaces/cronjob-controller-system/configmaps/cronjob-controller";
+    let cluster = outage().await;
+    let list = || cluster.run("list --unhealthy --read-logs", 0);
+    let config = "notifications: {mask: ['(', 'ACME-[0-9]+']}";
+    cluster.send(Method::PATCH, CONFIG_MAP, json!({"data": {"config.yaml": config}})).await;
+    let (table, notes) = list();
+    assert_shows(&(table + &notes), &["KeyError: ***", "notifications.mask[0]"]);
+
+    cluster.send(Method::DELETE, CONFIG_MAP, json!({})).await;
+    assert!(!list().1.contains("warning"));
+    let spec =
+        json!({"holderIdentity": "pod_1", "leaseDurationSeconds": 15, "renewTime": "9000-01-01T00:00:00.000000Z"});
+    let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "cronjob-controller"}, "spec": spec});
+    cluster
+        .send(Method::POST, "/apis/coordination.k8s.io/v1/namespaces/ml/leases?fieldManager=cronjob-controller", lease)
+        .await;
+    assert_shows(&list().1, &["name yours with --lease"]);
+}

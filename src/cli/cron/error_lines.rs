@@ -38,8 +38,10 @@ impl Session {
         if outputs.counts(&wanted).wanted == 0 {
             return true;
         }
+        let mut unread_patterns = None;
         let read = async {
             settings = self.settings(lease).await;
+            unread_patterns = settings.unread_patterns(&self.client, &self.scope, self.as_of.now).await;
             let client = Client { mask: settings.mask.clone(), ..self.client.clone() };
             outputs.read(&client, &wanted, self.as_of.now).await;
         };
@@ -64,11 +66,8 @@ impl Session {
                 counts.open, counts.wanted
             ));
         }
-        if let Some(config_map) = settings.forbidden.filter(|_| counts.found > 0) {
-            self.report.warning(format!(
-                "you may not read the ConfigMap {config_map}, so any masking patterns of your administrator are not \
-                 applied to the error lines"
-            ));
+        if let Some(warning) = unread_patterns.filter(|_| counts.found > 0) {
+            self.report.warning(warning);
         }
         counts.found > 0 || counts.forbidden == 0
     }

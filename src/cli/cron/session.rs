@@ -77,7 +77,11 @@ impl Session {
     /// The controller's link templates and masking patterns. If they cannot be read, that causes only a warning.
     pub(super) async fn settings(&self, lease: &LeaseArg) -> SharedSettings {
         let settings = query::read_settings(&self.client, lease.lease.as_ref()).await;
-        settings.inspect_err(|error| self.report.warning(format!("{error:#}"))).unwrap_or_default()
+        let settings = settings.inspect_err(|error| self.report.warning(format!("{error:#}"))).unwrap_or_default();
+        if let Some(mistake) = settings.mistake() {
+            self.report.warning(mistake);
+        }
+        settings
     }
 
     /// The time zone in which times are parsed and printed: `--time-zone`, or else the CronJob's own.
