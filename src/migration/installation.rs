@@ -42,15 +42,20 @@ impl Installation {
 
     /// How to turn an installation that only observes CronJobs into one that runs them, and keep its other settings.
     pub(super) fn upgrade_advice(&self, client: &Client) -> String {
+        const KUSTOMIZE: &str = "With kustomize, base your overlay on overlays/managed";
         let release = self.workload.as_ref().and_then(Workload::release).unwrap_or("cronjob-controller");
+        if self.workload.as_ref().is_some_and(|workload| !workload.has_this_chart()) {
+            return format!(
+                "add cronJobs=marked and rbac.jobs=true to this chart's values in the Helm release {release}, and \
+                 upgrade it as you usually do. {KUSTOMIZE}"
+            );
+        }
         let helm = client.invocation.helm(&format!(
             "upgrade {release} deploy/helm/cronjob-controller -n {} --reset-then-reuse-values \
              --set cronJobs=marked,rbac.jobs=true",
             self.service_account.namespace
         ));
-        format!(
-            "run `{helm}` and add both values to your values file. With kustomize, base your overlay on overlays/managed"
-        )
+        format!("run `{helm}` and add both values to your values file. {KUSTOMIZE}")
     }
 }
 

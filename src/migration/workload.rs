@@ -49,6 +49,12 @@ impl Workload {
         self.0["metadata"]["labels"]["app.kubernetes.io/instance"].as_str()
     }
 
+    /// Whether an upgrade of its release with the chart of this version changes nothing but the values.
+    pub(super) fn has_this_chart(&self) -> bool {
+        self.0["metadata"]["labels"]["app.kubernetes.io/version"] == env!("CARGO_PKG_VERSION")
+            && self.annotation("cronjob-controller.dev/subchart").is_none()
+    }
+
     pub(super) fn annotation(&self, key: &str) -> Option<&str> {
         self.0["metadata"]["annotations"][key].as_str()
     }

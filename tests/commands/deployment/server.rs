@@ -81,6 +81,7 @@ async fn a_real_server_accepts_the_other_manifests() {
     chart_overlays_and_components_are_accepted(&plane);
     helm_installs_upgrades_rolls_back_and_removes(&plane);
     an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(&plane);
+    the_watchdog_is_added_only_if_a_quota_leaves_room_for_a_rolling_update(&plane);
 }
 
 fn is_created_without_a_warning_and_twice_is_once(plane: &ControlPlane) {
@@ -197,6 +198,36 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
     assert!(error.contains("--set notifications.allowNoReceivers=true") && has_flag("--config="), "{error}");
     run("upgrade", &["--set=notifications.allowNoReceivers=true"]).unwrap();
     run("upgrade", &["--set=cronJobs=marked"]).unwrap();
+}
+
+fn the_watchdog_is_added_only_if_a_quota_leaves_room_for_a_rolling_update(plane: &ControlPlane) {
+    let receivers =
+        r#"--set-json=notifications.receivers=[{"name":"a","type":"slack","secretName":"a","default":true}]"#;
+    plane.kubectl_ok(&["create", "namespace", "tight"]);
+    for (hard, needed) in [
+        ("pods=3", Some("4")),
+        ("limits.memory=1.5Gi", Some("1744830464")),
+        ("cpu=150m", Some("0.16")),
+        ("pods=4,limits.memory=1664Mi,requests.cpu=160m,memory=1Ti,services=1", None),
+    ] {
+        plane.kubectl_ok(&["create", "quota", "q", "-n", "tight", "--hard", hard]);
+        let mut helm = Command::new(find("helm"));
+        helm.env_clear().env("HOME", plane.path("")).env("KUBECONFIG", plane.admin_kubeconfig()).current_dir(root());
+        helm.args([
+            "install",
+            "tight",
+            CHART,
+            "-n",
+            "tight",
+            "--dry-run=server",
+            "--set=cronJobs=marked,replicaCount=2",
+        ]);
+        let output = helm.arg(receivers).output().unwrap();
+        let error = spoken(&output).1;
+        assert_eq!(output.status.success(), needed.is_none(), "{hard}: {error}");
+        assert!(needed.is_none_or(|needed| error.contains(&format!("Raise it to {needed},"))), "{error}");
+        plane.kubectl_ok(&["delete", "quota", "q", "-n", "tight"]);
+    }
 }
 
 fn the_pod_is_admitted_under_the_restricted_profile(plane: &ControlPlane) {

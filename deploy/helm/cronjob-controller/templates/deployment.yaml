@@ -35,6 +35,10 @@ spec:
         {{- toYaml (merge (include "cc.selector" . | fromYaml) (.Values.podLabels | default dict) (include "cc.podLabels" . | fromYaml)) | nindent 8 }}
       annotations:
         {{- $own := dict "kubectl.kubernetes.io/default-container" "controller" }}
+        {{- /* An upgrade of the parent's release with this chart would delete the parent, so doctor must not suggest one. */}}
+        {{- if contains "/charts/" .Template.BasePath }}
+        {{- $own = set $own "cronjob-controller.dev/subchart" "true" }}
+        {{- end }}
         {{- if $config }}
         {{- $own = set $own "cronjob-controller.dev/config" $config }}
         {{- end }}

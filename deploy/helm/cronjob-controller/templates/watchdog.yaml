@@ -26,7 +26,20 @@ app.kubernetes.io/name: watchdog
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
+{{- define "cc.watchdogResources" -}}
+requests:
+  cpu: 10m
+  memory: 32Mi
+limits:
+  memory: 128Mi
+  {{- /* A quota may require a limit. */}}
+  {{- with ((.Values.resources).limits).cpu }}
+  cpu: {{ . | quote }}
+  {{- end }}
+{{- end -}}
+
 {{- if include "cc.hasWatchdog" . }}
+{{- include "cc.checkQuota" . }}
 {{- $name := include "cc.watchdogName" . }}
 {{- $notifications := include "cc.notifications" . | fromYaml }}
 {{- $contexts := include "cc.securityContexts" . | fromYaml }}
@@ -177,15 +190,7 @@ spec:
             timeoutSeconds: 5
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
-            requests:
-              cpu: 10m
-              memory: 32Mi
-            limits:
-              memory: 128Mi
-              {{- /* A quota may require a limit. */}}
-              {{- with ((.Values.resources).limits).cpu }}
-              cpu: {{ . | quote }}
-              {{- end }}
+            {{- include "cc.watchdogResources" . | nindent 12 }}
           securityContext:
             {{- toYaml $contexts.container | nindent 12 }}
           volumeMounts:

@@ -32,6 +32,17 @@ async fn the_commands_find_the_account_and_the_watchdog_of_another_release_name(
         &json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}),
     );
     let advice = plane.command(0, "doctor");
+
+    // That command would replace a chart that has ours as a dependency.
+    let parent = plane.path("parent");
+    std::fs::create_dir_all(parent.join("charts")).unwrap();
+    std::fs::write(parent.join("Chart.yaml"), "{apiVersion: v2, name: parent, version: 1.0.0}").unwrap();
+    helm(&format!("package deploy/helm/cronjob-controller -d {}/charts", parent.display()));
+    let values = json!({"cronJobs": "none", "notifications": {"receivers": receivers}});
+    helm(&format!("upgrade prod {} -n {NAMESPACE} --set-json=cronjob-controller={values}", parent.display()));
+    assert_has(&plane.command(0, "doctor"), "to this chart's values in the Helm release prod");
+    helm(&format!("rollback prod -n {NAMESPACE}"));
+
     helm(advice.split('`').find_map(|part| part.strip_prefix("helm ")).expect(&advice));
     plane.ctl(&format!("delete lease cronjob-controller -n {NAMESPACE}"));
     assert_has(&plane.command(0, "adopt task --dry-run"), "adopted CronJobs do not run until one does");

@@ -1,0 +1,33 @@
+{{- /* A Kubernetes quantity, in thousandths. */ -}}
+{{- define "cc.milli" -}}
+{{- $text := toString (. | default 0) -}}
+{{- $suffix := regexFind "[a-zA-Z]+$" $text -}}
+{{- $factors := dict "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 "Ei" 0x1p60 -}}
+{{- mulf (trimSuffix $suffix $text) (get $factors $suffix | default 1) 1000 -}}
+{{- end -}}
+
+{{- /* Fails if a new watchdog would take the room that a quota leaves for a rolling update. Every later upgrade would hang. */ -}}
+{{- define "cc.checkQuota" -}}
+{{- if not (lookup "apps/v1" "Deployment" .Release.Namespace (include "cc.watchdogName" .)) -}}
+{{- $strategy := .Values.updateStrategy -}}
+{{- $needsSurge := and (ne (toString $strategy.type) "Recreate") (has (toString ($strategy.rollingUpdate).maxUnavailable) (list "0" "0%")) -}}
+{{- $pods := dict "replica" (.Values.resources | default dict) "watchdog" (include "cc.watchdogResources" . | fromYaml) -}}
+{{- range $quota := (lookup "v1" "ResourceQuota" .Release.Namespace "").items -}}
+{{- if not (or $quota.spec.scopes $quota.spec.scopeSelector) -}}
+{{- range $resource, $hard := $quota.spec.hard -}}
+{{- $section := hasPrefix "limits." $resource | ternary "limits" "requests" -}}
+{{- $use := dict -}}
+{{- range $pod, $resources := $pods -}}
+{{- $amount := get (get $resources $section | default dict) (trimPrefix (print $section ".") $resource) -}}
+{{- $use = set $use $pod (include "cc.milli" (has $resource (list "pods" "count/pods") | ternary 1 $amount)) -}}
+{{- end -}}
+{{- $needed := addf (mulf $use.replica $.Values.replicaCount) $use.watchdog (ternary $use.replica $use.watchdog $needsSurge) -}}
+{{- if and (float64 $use.watchdog) (gt $needed (include "cc.milli" $hard | float64)) -}}
+{{- $problem := printf "ResourceQuota %s: %s is %v, which is too little for the replicas, the watchdog and one more Pod during an upgrade." $quota.metadata.name $resource $hard -}}
+{{- fail (printf "%s Raise it to %.12g, or pass --set watchdog.create=false" $problem (divf $needed 1000)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
