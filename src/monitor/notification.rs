@@ -46,6 +46,23 @@ impl CronJobSnapshot {
         notification.open_problems = notification.open_problems.with(kind);
         Some(notification)
     }
+
+    /// For chat, the notification of a run that was missed during a lapse that began at `since`.
+    pub(crate) fn lost_run_notification(
+        &self,
+        as_of: AsOf,
+        since: WallTime,
+        route: &NotificationRoute,
+    ) -> Option<Notification> {
+        let (kind, evidence) = (NotificationKind::Missed, Evidence::default());
+        let analysis = Analysis::new(self, as_of, &evidence);
+        let assessment = assess(&analysis.facts(analysis.newest_unrecorded().as_ref()));
+        let reason = assessment.reasons().find(|reason| reason.health.kind() == kind && reason.run.at >= since)?;
+        let mut announcement = Announcement::new(kind, reason.notified_run(), 0, as_of.now);
+        let chats = route.0.iter().filter(|recipient| recipient.is_chat_for(kind));
+        announcement.to = Some(chats.map(|recipient| recipient.name.clone()).collect());
+        Some(analysis.notification(&announcement, Some(reason), &assessment))
+    }
 }
 
 fn is_skip(kind: NotificationKind) -> bool {

@@ -75,6 +75,10 @@ impl Alarm {
         self.state.lock().take_if(|notice| !notice.is_all_clear);
     }
 
+    pub(crate) fn is_open(&self) -> bool {
+        self.state.lock().as_ref().is_some_and(|notice| !notice.is_all_clear)
+    }
+
     /// Whether the problem has been open at `time` or later.
     pub(crate) fn was_open_since(&self, time: WallTime) -> bool {
         self.state.lock().as_ref().is_some_and(|notice| !notice.is_all_clear || notice.time >= time)

@@ -179,7 +179,13 @@ async fn a_receiver_that_is_down_is_told_later_and_delays_no_other() {
 async fn a_watchdog_that_is_replaced_by_the_repair_still_sends_the_all_clear() {
     let receivers = watch_until(600, 0, outage_until(615)).await;
     assert_eq!(receivers.events(), ["3 controller.down", "11 controller.up"]);
-    assert_eq!(watch_until(600, 0, outage_until(9000)).await.second(), 710);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watchdog_that_must_stop_before_the_all_clear_says_so() {
+    let receivers = watch_until(600, 0, outage_until(9000)).await;
+    assert_eq!(receivers.events(), ["3 controller.down", "11 controller.unchecked"]);
+    assert_eq!(receivers.second(), 710);
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,4 +1,5 @@
-//! Remembers the lapses that an observer has seen, so that it can announce them if it stops without a successor.
+//! Remembers the lapses, for a last message where no reconcile will follow: an observer stops without a successor, or
+//! the repair leaves the CronJob unobserved.
 //!
 //! That needs no API request, because an uninstall deletes the roles together with the Pods.
 
@@ -6,7 +7,7 @@ use std::sync::Arc;
 
 use crate::controllers::CronJobScope;
 use crate::controllers::cronjob::shared::Shared;
-use crate::model::{Lapse, WallTime};
+use crate::model::{Lapse, Role, WallTime};
 use crate::monitor::{Sources, announcements};
 use crate::notify::{Alert, Alerts};
 use crate::plan::CronJobObject;
@@ -22,12 +23,14 @@ pub(super) struct KnownLapse {
 impl Shared {
     /// Notes the lapse of a CronJob as its reconcile sees it.
     pub(super) fn track_lapse(&self, handle: &HistoryHandle<'_, '_>) {
-        if self.options.scope != CronJobScope::None {
-            return;
-        }
         let (key, history) = (&handle.stored().key, handle.history());
         let Some(since) = history.scheduling.lapsed.filter(|_| handle.is_followed()) else {
-            self.monitor_io.lapses.remove(key);
+            if let Some((_, lapse)) = self.monitor_io.lapses.remove(key)
+                && lapse.is_announced
+                && handle.role() == Role::Ignores
+            {
+                self.announce_lost_run(handle.stored(), lapse.since);
+            }
             return;
         };
         let notified_at = history.incident().problem.as_ref().map(|problem| problem.notified_at);
@@ -36,8 +39,19 @@ impl Shared {
         self.monitor_io.lapses.insert(key.clone(), KnownLapse { since, is_announced });
     }
 
+    fn announce_lost_run(&self, cronjob: &CronJobObject, since: WallTime) {
+        let (as_of, route) = (self.as_of(self.clock.wall()), self.route(cronjob));
+        let (snapshot, _) = self.snapshot(cronjob.clone(), None);
+        let Some(mut notification) = snapshot.lost_run_notification(as_of, since, &route) else { return };
+        if let Some(message) = &mut notification.message {
+            *message += ". The CronJob is no longer observed, so no recovery will be reported";
+        }
+        self.options.notifier.submit(&route, &[Arc::new(notification)], Arc::new(|| ()));
+    }
+
+    /// Whether this installation only observes, and knows of a lapse.
     pub(in crate::controllers::cronjob) fn has_lapses(&self) -> bool {
-        !self.monitor_io.lapses.is_empty()
+        self.options.scope == CronJobScope::None && !self.monitor_io.lapses.is_empty()
     }
 
     /// Passes the lapses that are still pending to the notifier.

@@ -132,3 +132,16 @@ async fn an_observer_leaves_its_pending_lapses_to_a_successor() {
         replicas.world.pass(Duration::from_secs(10)).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_release_that_ends_the_observation_still_says_that_a_run_was_lost() {
+    for (deadline, told) in [(json!(30), &["is stuck", "missed a run"][..]), (Value::Null, &["is stuck"])] {
+        let mut scene = Scene::managed(BATCH, adopted(BATCH.cronjob("2 8 * * *", "5s", json!({})))).await;
+        scene.switch_to("08:00:30", CronJobScope::None).await;
+        scene.until("08:05:00").await;
+        scene.mark("false", deadline).await;
+        scene.until("08:05:30").await;
+        assert_eq!(scene.chat(), told);
+        scene.end().await;
+    }
+}
