@@ -11,7 +11,7 @@
 //! - Every failure is an [`ApiFailure`]. Code 0 means that it is unknown whether the request was applied.
 //! - A client with a write gate ([`ApiClient::gated`]) sends writes only while this process holds the leader Lease, and
 //!   stops waiting for the response to a write when the gate closes.
-//! - A request with a [`Check`] is checked before each attempt, and is withdrawn if the check fails.
+//! - A request whose [`Ticket`] has a check is checked before each attempt, and is withdrawn if the check fails.
 //! - Dropping a call at any point releases its slot. The API server may still apply a request that was already sent.
 
 use std::pin::pin;
@@ -30,17 +30,24 @@ use tokio_util::sync::CancellationToken;
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
 use super::failure::{lease_timeout_failure, timeout_failure};
-use super::lanes::{Creating, Lane, Lanes, LoadSignal, Slot, Urgency, due};
+use super::lanes::{Creating, Lanes, LoadSignal, Slot};
 use super::limit::{Concurrency, Limit};
 use super::metrics::{LaneMetrics, RequestMetrics};
+use super::ticket::{Lane, Ticket, Urgency, WindowUse, WriteKind};
 use super::validity::Validity;
-use super::window::{Permit, Window, WriteKind};
+use super::window::{Permit, Window};
 use crate::clock::Clock;
-use crate::model::{ApiFailure, WallTime};
+use crate::model::{ApiFailure, Class, Needed};
 use crate::util::bucket::Bucket;
 
 /// The delay before the first retry if the response has no `Retry-After`. It doubles with each retry.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
+
+/// A request is never given up sooner than this. It is in real time, because the sandbox's clock can run much faster.
+pub(crate) const SHORTEST_WAIT: Duration = Duration::from_millis(100);
+
+/// The longest wait of a Job's deletion that has [`Ticket::send_by`], if its webhook is known to time out.
+const SLOW_WEBHOOK_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A request that waits this long for the rate limit causes a warning.
 const LONG_WAIT: Duration = Duration::from_secs(10);
@@ -141,7 +148,13 @@ impl ApiClient {
     /// The API server's error status, or code 0 if no complete response arrived in time. While the write gate is
     /// closed, a write is not sent and fails as [withheld](ApiFailure::withheld).
     pub async fn send(&self, urgency: Urgency, request: ApiRequest) -> Result<Bytes, ApiFailure> {
-        self.turn(&urgency, request.is_write()).await?.send(request).await
+        self.submit(&urgency.into(), request).await
+    }
+
+    /// Like [`Self::send`], for a request that `ticket` describes.
+    pub(crate) async fn submit(&self, ticket: &Ticket<'_>, request: ApiRequest) -> Result<Bytes, ApiFailure> {
+        let sending = self.queue(ticket, request.is_write()).await?.send(request);
+        sending.await
     }
 
     /// Waits in the queue until one request may be sent. The caller can build the request afterwards, which saves
@@ -150,7 +163,7 @@ impl ApiClient {
     /// # Errors
     /// While the write gate is closed, a write fails as [withheld](ApiFailure::withheld).
     pub async fn turn<'a>(&'a self, urgency: &'a Urgency, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
-        self.turn_with_hints(urgency, is_write, QueueHints::default()).await
+        self.queue(&urgency.clone().into(), is_write).await
     }
 
     /// The underlying client, for reads that must not delay other requests. They bypass the lanes and the rate limit,
@@ -159,51 +172,23 @@ impl ApiClient {
         &self.inner.client
     }
 
-    /// Whether an admission webhook appears to stall this kind of write in this namespace.
-    pub(super) fn is_slow(&self, kind: WriteKind, namespace: &str) -> bool {
-        self.inner.window.is_slow(kind, namespace)
-    }
-
-    /// Like [`Self::turn`], with additional `hints` on how the request is queued.
-    pub(crate) async fn turn_with_hints<'a>(
-        &'a self,
-        urgency: &'a Urgency,
-        is_write: bool,
-        hints: QueueHints<'a>,
-    ) -> Result<Turn<'a>, ApiFailure> {
+    /// Like [`Self::turn`], for a request that `ticket` describes.
+    pub(super) async fn queue<'a>(&'a self, ticket: &Ticket<'a>, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
+        let client = &*self.inner;
         // The gate is checked before queueing too, so that a write that cannot be sent does not occupy a slot.
-        self.inner.pass_gate(is_write)?;
-        let slot = self.inner.enter(urgency, hints).await;
-        Ok(Turn { client: &self.inner, urgency, hints, slot })
-    }
-}
-
-/// Returns whether the decision behind a request still stands. It must not block.
-pub(crate) type Check<'a> = &'a (dyn Fn() -> bool + Sync);
-
-/// What affects the queueing of a request besides its [`Urgency`].
-#[derive(Clone, Copy, Default)]
-pub(crate) struct QueueHints<'a> {
-    /// Set for a write that passes admission webhooks. Such a write first waits for the write window.
-    pub(crate) kind: Option<WriteKind>,
-    /// The write only takes the place of one of that `kind`, so its latency says nothing about such writes.
-    pub(crate) is_stand_in: bool,
-    /// When the response is needed. A request that is still queued then moves to the create lane.
-    pub(crate) needed_at: Option<WallTime>,
-    pub(crate) check: Option<Check<'a>>,
-}
-
-impl QueueHints<'_> {
-    fn stands(&self) -> bool {
-        self.check.is_none_or(|stands| stands())
+        client.pass_gate(is_write)?;
+        let slot = match client.queue_timeout(ticket) {
+            None => client.enter(ticket).await,
+            Some(limit) => Box::pin(timeout(limit, client.enter(ticket))).await.map_err(|_| ApiFailure::withdrawn())?,
+        };
+        Ok(Turn { client, ticket: ticket.clone(), slot })
     }
 }
 
 /// A permit to send one request now. Dropping it releases the slot.
 pub struct Turn<'a> {
     client: &'a Inner,
-    urgency: &'a Urgency,
-    hints: QueueHints<'a>,
+    ticket: Ticket<'a>,
     slot: Admitted,
 }
 
@@ -226,7 +211,7 @@ impl<'a> Turn<'a> {
     /// The same as [`ApiClient::send`].
     pub fn send(self, request: ApiRequest) -> BoxFuture<'a, Result<Bytes, ApiFailure>> {
         // Boxed, so that the futures of the requests that are still queued stay small.
-        Box::pin(self.client.send_with_retries(self.urgency, self.hints, request, self.slot))
+        Box::pin(self.client.send_with_retries(self.ticket, request, self.slot))
     }
 }
 
@@ -234,13 +219,12 @@ impl Inner {
     /// Sends `request`, and retries it while that is safe and the deadline allows it. Returns the last result.
     async fn send_with_retries(
         &self,
-        urgency: &Urgency,
-        hints: QueueHints<'_>,
+        ticket: Ticket<'_>,
         request: ApiRequest,
         slot: Admitted,
     ) -> Result<Bytes, ApiFailure> {
         let deadline = self.clock.mono() + self.options.deadline;
-        let mut result = self.attempt(&request, &hints, slot, deadline).await;
+        let mut result = self.attempt(&request, &ticket, slot, deadline).await;
         for attempt in 0..self.options.retries {
             let Err(failure) = &result else { break };
             let Some(wait) = wait_before_retry(&request.method, failure, attempt) else { break };
@@ -248,57 +232,72 @@ impl Inner {
                 break;
             }
             sleep(wait).await;
-            let Ok(slot) = timeout_at(deadline, self.enter(urgency, hints)).await else { break };
+            let Ok(slot) = timeout_at(deadline, self.enter(&ticket)).await else { break };
             self.metrics.on_retry(failure.code, &request.method, &self.options.host);
-            result = self.attempt(&request, &hints, slot, deadline).await;
+            result = self.attempt(&request, &ticket, slot, deadline).await;
         }
         result
     }
 
+    /// How long the request may be queued before it is withdrawn.
+    fn queue_timeout(&self, ticket: &Ticket<'_>) -> Option<Duration> {
+        let limit = self.clock.until(ticket.send_by?).max(SHORTEST_WAIT);
+        match ticket.window {
+            Some(WindowUse::Own(kind @ WriteKind::DeleteJob(_))) if self.window.is_slow(kind, &ticket.namespace) => {
+                Some(limit.min(SLOW_WEBHOOK_QUEUE_TIMEOUT))
+            }
+            _ => Some(limit),
+        }
+    }
+
     /// Waits until the request may be sent. The branches are boxed, because thousands of requests wait in a burst and
     /// each needs only one of them.
-    async fn enter(&self, urgency: &Urgency, hints: QueueHints<'_>) -> Admitted {
-        match urgency.lane {
-            Lane::Status | Lane::Delete | Lane::Read => Box::pin(self.enter_or_promote(urgency, hints)).await,
-            Lane::Create | Lane::Event => Box::pin(self.admit(urgency, &hints)).await,
+    async fn enter(&self, ticket: &Ticket<'_>) -> Admitted {
+        match ticket.lane {
+            Lane::Status | Lane::Delete | Lane::Read => Box::pin(self.enter_or_promote(ticket)).await,
+            Lane::Create | Lane::Event => Box::pin(self.admit(ticket)).await,
         }
     }
 
     /// Waits in the request's own lane, and moves it to the create lane once it is needed or has waited for
     /// [`LONGEST_WAIT`].
-    async fn enter_or_promote(&self, urgency: &Urgency, hints: QueueHints<'_>) -> Admitted {
-        let promote_after = hints.needed_at.map_or(LONGEST_WAIT, |at| self.clock.until(at).min(LONGEST_WAIT));
+    async fn enter_or_promote(&self, ticket: &Ticket<'_>) -> Admitted {
+        let promote_after = match ticket.needed {
+            Needed::Now => Duration::ZERO,
+            Needed::At(time) => self.clock.until(time).min(LONGEST_WAIT),
+            Needed::WithinAMinute => LONGEST_WAIT,
+        };
         if !promote_after.is_zero()
-            && let Ok(admitted) = timeout(promote_after, self.admit(urgency, &hints)).await
+            && let Ok(admitted) = timeout(promote_after, self.admit(ticket)).await
         {
             return admitted;
         }
-        let due = urgency.due.or(hints.kind.map(|_| due::CLEANUP));
-        self.admit(&Urgency { lane: Lane::Create, due, ..urgency.clone() }, &hints).await
+        let class = if ticket.class == Class::Other && ticket.window.is_some() { Class::Cleanup } else { ticket.class };
+        self.admit(&ticket.promoted(class)).await
     }
 
     /// Passes the write window, the lanes and the rate limit. Cancel safe.
-    async fn admit(&self, urgency: &Urgency, hints: &QueueHints<'_>) -> Admitted {
+    async fn admit(&self, ticket: &Ticket<'_>) -> Admitted {
         // Boxed, because most requests need neither the window nor a rate limit.
-        let permit = match hints.kind {
-            Some(kind) => Some(Box::pin(self.pass_window(kind, urgency)).await),
+        let permit = match ticket.window {
+            Some(window) => Some(Box::pin(self.pass_window(window.kind(), ticket)).await),
             None => None,
         };
         // Other namespaces may be waiting for a scarce permit, so its holder skips the backlog of its own namespace.
         let is_scarce = permit.as_ref().is_some_and(|pass| pass.permit.is_scarce());
-        let first = is_scarce.then(|| Urgency { lane: Lane::Create, due: Some(due::FIRST), ..urgency.clone() });
-        let urgency = first.as_ref().unwrap_or(urgency);
-        let slot = self.lanes.enter(urgency).await;
+        let first = is_scarce.then(|| ticket.promoted(Class::First));
+        let ticket = first.as_ref().unwrap_or(ticket);
+        let slot = self.lanes.enter(ticket).await;
         match &self.rate {
             // A request that is about to be withdrawn takes no token.
-            Some(rate) if hints.stands() => (Box::pin(rate.throttle(urgency, slot)).await, permit),
+            Some(rate) if ticket.stands() => (Box::pin(rate.throttle(ticket, slot)).await, permit),
             _ => (slot, permit),
         }
     }
 
-    async fn pass_window(&self, kind: WriteKind, urgency: &Urgency) -> Box<WindowPass> {
-        let creating = kind.is_create().then(|| self.lanes.creating(&urgency.tenant));
-        Box::new(WindowPass { permit: self.window.enter(kind, urgency).await, _creating: creating })
+    async fn pass_window(&self, kind: WriteKind, ticket: &Ticket<'_>) -> Box<WindowPass> {
+        let creating = kind.is_create().then(|| self.lanes.creating(&ticket.namespace));
+        Box::new(WindowPass { permit: self.window.enter(kind, ticket).await, _creating: creating })
     }
 
     /// Sends the request once. Then releases the slot and the permit, reporting what the response shows about the API
@@ -306,13 +305,13 @@ impl Inner {
     async fn attempt(
         &self,
         request: &ApiRequest,
-        hints: &QueueHints<'_>,
+        ticket: &Ticket<'_>,
         (slot, permit): Admitted,
         deadline: Instant,
     ) -> Result<Bytes, ApiFailure> {
         let begun = self.clock.mono();
         let gate_closes_at = self.gate_deadline(request.is_write())?;
-        if !hints.stands() {
+        if !ticket.stands() {
             return Err(ApiFailure::withdrawn());
         }
         let response = self.await_response(request, gate_closes_at, deadline).await;
@@ -323,7 +322,7 @@ impl Inner {
         };
         slot.finish(signal);
         let took = self.clock.mono().saturating_duration_since(begun);
-        if let Some(pass) = permit.filter(|_| !hints.is_stand_in) {
+        if let (Some(pass), Some(WindowUse::Own(_))) = (permit, ticket.window) {
             pass.permit.finish(code, took);
         }
         self.metrics.on_attempt(code, &request.method, &self.options.host, took);
@@ -419,9 +418,9 @@ impl RateLimiter {
     }
 
     /// Waits for a token, and then returns `slot`.
-    async fn throttle(&self, urgency: &Urgency, slot: Slot) -> Slot {
+    async fn throttle(&self, ticket: &Ticket<'_>, slot: Slot) -> Slot {
         let begun = self.clock.mono();
-        let _position = self.waiters.enter(urgency).await;
+        let _position = self.waiters.enter(ticket).await;
         let mut tokens = self.tokens.lock().await;
         while let Err(wait) = tokens.bucket.take() {
             sleep(wait).await;

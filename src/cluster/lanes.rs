@@ -8,7 +8,7 @@
 //!   current [`Limit`], except just after it was lowered: those already in flight finish, and the reserved slots stay
 //!   available.
 //! - A shared slot goes to the most urgent lane, then to the namespace with the fewest requests in flight, then to the
-//!   earliest scheduled time (requests without one are last), then to the earliest arrival.
+//!   lowest [`Class`], then to the earliest arrival.
 //! - A reserved slot is granted in the same order, but only to a namespace that has fewer requests in flight than there
 //!   are free reserved slots. So a burst or hanging requests in one namespace never block the creates or status writes
 //!   of another. Only through these slots can a status write overtake a burst of creates.
@@ -24,92 +24,25 @@ use tokio::sync::oneshot;
 
 use super::limit::Limit;
 use super::metrics::LaneMetrics;
-use crate::model::WallTime;
+use super::ticket::{Lane, Ticket};
+use crate::model::Class;
 use crate::util::lock::Mutex;
 
 /// Creates also wait outside the lanes, for the write window and the scheduler. If status writes took all the slots
 /// meanwhile, the API server would become so slow that the window closes.
 const UPKEEP_BESIDE_CREATES: usize = 8;
 
-/// The priority class of a request, most urgent first. A request uses the lane of the most urgent request that its
-/// reconcile has yet to send. For example, a read or a deletion that must precede a create uses [`Lane::Create`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Lane {
-    /// Creating a Job or a Pod, and the requests that must precede that.
-    Create,
-    /// Status writes and patches of Pods.
-    Status,
-    /// Deletions of Jobs and Pods.
-    Delete,
-    /// Reads that no more urgent request depends on.
-    Read,
-    /// Writes of Kubernetes Events.
-    Event,
-}
-
-impl Lane {
-    const ALL: [Self; 5] = [Self::Create, Self::Status, Self::Delete, Self::Read, Self::Event];
-
-    /// The value of the `lane` label in metrics.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Create => "create",
-            Self::Status => "status",
-            Self::Delete => "delete",
-            Self::Read => "read",
-            Self::Event => "event",
-        }
-    }
-}
-
-/// The priority of a request, and the namespace that it counts against.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Urgency {
-    /// The priority class, which is compared first.
-    pub lane: Lane,
-    /// The time by which the request's run should start. Within one lane and namespace, earlier times go first and
-    /// `None` goes last.
-    pub due: Option<WallTime>,
-    /// The namespace. Slots are shared fairly among namespaces, so that a burst in one does not delay the others.
-    pub tenant: Arc<str>,
-}
-
-/// Values of [`Urgency::due`] for requests that belong to no particular run. The order within a lane is [`due::FIRST`],
-/// the runs by their deadline, [`due::PODS`], [`due::CLEANUP`], [`due::CRONJOB_STATUS`], and then the requests
-/// without a value.
-pub(crate) mod due {
-    use crate::model::WallTime;
-
-    pub(crate) const FIRST: WallTime = WallTime::UNIX_EPOCH;
-    /// Creating a Pod without waiting for its scheduler, and the reads that precede it. These go after Job creates,
-    /// because only a Job can miss `startingDeadlineSeconds`.
-    pub(crate) const PODS: WallTime = after_all_runs(0);
-    /// A deletion, a finalizer patch or a read for a report that has waited for a long time. It holds one of a few
-    /// permits. Status writes need no permit, so if they went first, its backlog would keep growing.
-    pub(crate) const CLEANUP: WallTime = after_all_runs(1);
-    /// The status write of a CronJob. It goes before the status writes of Jobs, each of which causes another one.
-    pub(crate) const CRONJOB_STATUS: WallTime = after_all_runs(2);
-
-    const fn after_all_runs(rank: i64) -> WallTime {
-        const YEAR_100_000: i64 = 3_093_527_980_800;
-        match WallTime::from_timestamp(YEAR_100_000 + rank, 0) {
-            Some(time) => time,
-            None => WallTime::MAX_UTC,
-        }
-    }
-}
-
-/// The order of one tenant's requests: lane, scheduled time, arrival number. No two are equal.
-type Rank = (Lane, WallTime, u64);
+/// The order of one tenant's requests: lane, class, arrival number. No two are equal.
+type Rank = (Lane, Class, u64);
 
 /// Whether a request of this rank goes after all creates.
-fn is_upkeep(&(lane, due, _): &Rank) -> bool {
-    (lane, due) >= (Lane::Create, due::CLEANUP)
+fn is_upkeep(&(lane, class, _): &Rank) -> bool {
+    (lane, class) >= (Lane::Create, Class::Cleanup)
 }
 
 /// The order of tenants: the lane of the tenant's first request, its number of requests in flight, and the rest of that
 /// request's [`Rank`].
-type QueueKey = (Lane, usize, WallTime, u64);
+type QueueKey = (Lane, usize, Class, u64);
 
 /// The slots, and the queue of requests that wait for one.
 #[derive(Debug)]
@@ -183,10 +116,10 @@ impl Lanes {
     }
 
     /// Waits for a slot. Cancel safe.
-    pub(crate) async fn enter(self: &Arc<Self>, urgency: &Urgency) -> Slot {
+    pub(crate) async fn enter(self: &Arc<Self>, ticket: &Ticket<'_>) -> Slot {
         loop {
             let (granted, grant) = oneshot::channel();
-            let entry = self.enqueue(urgency, granted);
+            let entry = self.enqueue(ticket, granted);
             self.grant();
             // The sender stays in the queue until it sends, so this cannot fail while `entry` exists. If it did,
             // queueing again would be correct.
@@ -202,13 +135,13 @@ impl Lanes {
         Creating { lanes: self.clone(), tenant: tenant.clone() }
     }
 
-    fn enqueue<'a>(&'a self, urgency: &'a Urgency, granted: oneshot::Sender<Slot>) -> QueueEntry<'a> {
+    fn enqueue<'a>(&'a self, ticket: &'a Ticket<'a>, granted: oneshot::Sender<Slot>) -> QueueEntry<'a> {
         let mut state = self.lock();
         state.arrivals += 1;
-        let rank = (urgency.lane, urgency.due.unwrap_or(WallTime::MAX_UTC), state.arrivals);
-        state.update_tenant(&urgency.tenant, |tenant| tenant.waiting.insert(rank, granted));
-        self.metrics.queued(urgency.lane).inc();
-        QueueEntry { lanes: self, tenant: &urgency.tenant, rank }
+        let rank = (ticket.lane, ticket.class, state.arrivals);
+        state.update_tenant(&ticket.namespace, |tenant| tenant.waiting.insert(rank, granted));
+        self.metrics.queued(ticket.lane).inc();
+        QueueEntry { lanes: self, tenant: &ticket.namespace, rank }
     }
 
     /// Grants the free slots to the next waiters.
@@ -270,7 +203,7 @@ impl State {
     /// The first waiting tenant that has fewer requests in flight than there are free reserved slots.
     fn next_for_reserved_slot(&self) -> Option<(&QueueKey, &Arc<str>)> {
         let left = self.limit.reserved().saturating_sub(self.reserved);
-        let first_key = |lane: Lane, in_flight: usize| -> QueueKey { (lane, in_flight, WallTime::MIN_UTC, 0) };
+        let first_key = |lane: Lane, in_flight: usize| -> QueueKey { (lane, in_flight, Class::First, 0) };
         Lane::ALL.into_iter().find_map(|lane| self.queue.range(first_key(lane, 0)..first_key(lane, left)).next())
     }
 
@@ -298,9 +231,9 @@ impl State {
 impl Tenant {
     /// The tenant's key in `State::queue`, or `None` if it has no request that may start.
     fn queue_key(&self) -> Option<QueueKey> {
-        let (rank @ &(lane, due, arrival), _) = self.waiting.first_key_value()?;
+        let (rank @ &(lane, class, arrival), _) = self.waiting.first_key_value()?;
         let is_held_back = is_upkeep(rank) && self.creates > 0 && self.upkeep_in_flight >= UPKEEP_BESIDE_CREATES;
-        (!is_held_back).then_some((lane, self.in_flight, due, arrival))
+        (!is_held_back).then_some((lane, self.in_flight, class, arrival))
     }
 
     /// Removes the first waiting request and counts it as in flight. Also returns whether it is upkeep.

@@ -24,16 +24,15 @@ mod stack;
 mod status;
 #[cfg(test)]
 mod testing;
+mod ticket;
 mod validity;
 mod window;
 
-pub(crate) use api_client::Check;
+pub(crate) use api_client::SHORTEST_WAIT;
 pub use api_client::{ApiClient, ApiClientOptions, RateLimit, Turn};
 pub use api_request::ApiRequest;
 pub use events::{EventOptions, EventRecorder, EventTask, event_recorder};
 pub(crate) use exchange::exchange;
-pub(crate) use lanes::due;
-pub use lanes::{Lane, Urgency};
 pub use lease::{Election, ElectionError, Elector, ElectorSetup, LeaderMetrics, Leadership, Lost, Timing};
 pub use limit::Concurrency;
 pub use metrics::{EventMetrics, ReflectorMetrics, RequestMetrics};
@@ -45,4 +44,6 @@ pub(crate) use reflector::{Decode, Variant, cached_without_owner, identity_from_
 pub use reviews::Reviews;
 pub use stack::{Clients, Protocol, StackError, clients, load_config};
 pub(crate) use stack::{ConfigSource, connect};
+pub(crate) use ticket::{Check, Ticket, WindowUse, WriteKind};
+pub use ticket::{Lane, Urgency};
 pub use validity::Validity;

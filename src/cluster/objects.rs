@@ -1,40 +1,28 @@
 //! Builds and sends the controllers' requests for CronJobs, Jobs and Pods.
 //!
-//! [`Objects`] chooses the path and the priority of a request, and checks that the response is the requested object.
+//! [`Objects`] chooses the path of a request, and checks that the response is the requested object.
 
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
 use serde::Deserialize;
-use tokio::time::timeout;
 
-use super::api_client::{Check, QueueHints};
-use super::window::WriteKind;
-use super::{ApiClient, ApiRequest, Lane, ReadLimit, Urgency};
+use super::{ApiClient, ApiRequest, ReadLimit, Ticket, WindowUse, WriteKind};
 use crate::api::{DecodeError, Page, ResourceKind, decode_list_version};
-use crate::model::{ApiFailure, Flavor, ObjectKey, WallTime};
+use crate::model::{ApiFailure, ObjectKey};
 use crate::util::percent;
 
 pub(crate) const JSON: &str = "application/json";
 
-/// The longest queue wait of a Job's deletion that has a queue timeout, if its webhook is known to time out.
-const SLOW_WEBHOOK_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
-
 /// A builder for one request to a resource. The body is built only when the request can be sent, because the bodies of
 /// a whole burst would take too much memory.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Objects<'a> {
     api: &'a ApiClient,
     resource: ResourceKind,
-    lane: Lane,
-    /// See [`Urgency::due`].
-    due: Option<WallTime>,
-    hints: QueueHints<'a>,
-    /// If the request is queued for longer than this, it is withdrawn.
-    queue_timeout: Option<Duration>,
+    ticket: Ticket<'a>,
     read_limit: Option<&'a ReadLimit>,
 }
 
@@ -51,8 +39,8 @@ pub(crate) enum Patch {
 #[derive(Clone, Copy)]
 enum Verb<'a> {
     Get(&'a ObjectKey),
-    /// The namespace, and the whole path and query.
-    List(&'a (Option<&'a str>, String)),
+    /// The whole path and query.
+    List(&'a str),
     Create(&'a Arc<str>),
     Patch(&'a ObjectKey, Patch),
     Delete(&'a ObjectKey),
@@ -74,46 +62,15 @@ impl Received {
 }
 
 impl ApiClient {
-    pub(crate) fn objects(&self, resource: ResourceKind, lane: Lane) -> Objects<'_> {
-        Objects {
-            api: self,
-            resource,
-            lane,
-            due: None,
-            hints: QueueHints::default(),
-            queue_timeout: None,
-            read_limit: None,
-        }
+    pub(crate) fn objects<'a>(&'a self, resource: ResourceKind, ticket: Ticket<'a>) -> Objects<'a> {
+        Objects { api: self, resource, ticket, read_limit: None }
     }
 }
 
 impl<'a> Objects<'a> {
-    pub(crate) fn due(self, due: Option<WallTime>) -> Self {
-        Self { due, ..self }
-    }
-
-    pub(crate) fn needed_at(self, needed_at: Option<WallTime>) -> Self {
-        Self { hints: QueueHints { needed_at, ..self.hints }, ..self }
-    }
-
-    pub(crate) fn checked_by(self, check: Option<Check<'a>>) -> Self {
-        Self { hints: QueueHints { check, ..self.hints }, ..self }
-    }
-
-    /// Makes a deletion wait for the write window as the create of a Job does. The create that follows it then need not
-    /// wait again.
-    pub(crate) fn in_place_of_create(self, flavor: Flavor) -> Self {
-        let kind = Some(WriteKind::CreateJob(flavor));
-        Self { hints: QueueHints { kind, is_stand_in: true, ..self.hints }, ..self }
-    }
-
     /// Makes a read count against `limit` while it is in flight.
     pub(crate) fn limited_by(self, limit: &'a ReadLimit) -> Self {
         Self { read_limit: Some(limit), ..self }
-    }
-
-    pub(crate) fn giving_up_after(self, queue_timeout: Option<Duration>) -> Self {
-        Self { queue_timeout, ..self }
     }
 
     pub(crate) fn get(self, key: &'a ObjectKey) -> impl Future<Output = Result<Received, ApiFailure>> {
@@ -155,8 +112,8 @@ impl<'a> Objects<'a> {
     ) -> Result<Box<str>, ApiFailure> {
         let mut next = None;
         loop {
-            let list = (namespace, self.resource.page(namespace, selector, next.as_deref()));
-            let received = self.send(Verb::List(&list), || Ok(Vec::new())).await?;
+            let list = self.resource.page(namespace, selector, next.as_deref());
+            let received = self.clone().send(Verb::List(&list), || Ok(Vec::new())).await?;
             let page = received.decode(|text| {
                 let page = Page::decode("List", text)?;
                 page.items().try_for_each(|item| visit(item.get()))?;
@@ -171,7 +128,7 @@ impl<'a> Objects<'a> {
 
     /// The current `resourceVersion` of the collection, from a list with `limit=1`.
     pub(crate) async fn version(self, namespace: Option<&str>) -> Result<Box<str>, ApiFailure> {
-        let list = (namespace, self.resource.collection(namespace) + "?limit=1");
+        let list = self.resource.collection(namespace) + "?limit=1";
         self.send(Verb::List(&list), || Ok(Vec::new())).await?.decode(decode_list_version)
     }
 
@@ -182,42 +139,23 @@ impl<'a> Objects<'a> {
         verb: Verb<'_>,
         body: impl FnOnce() -> Result<Vec<u8>, ApiFailure>,
     ) -> impl Future<Output = Result<Received, ApiFailure>> {
-        let Self { api, resource, lane, due, hints, queue_timeout, read_limit } = self;
+        let Self { api, resource, mut ticket, read_limit } = self;
         let is_write = !matches!(verb, Verb::Get(_) | Verb::List(_));
-        let urgency = Urgency { lane, due, tenant: verb.namespace() };
-        let hints = QueueHints { kind: hints.kind.or(verb.write_kind(resource)), ..hints };
-        let queue_timeout = match (queue_timeout, hints.kind) {
-            (Some(queue_timeout), Some(kind @ WriteKind::DeleteJob(_))) if api.is_slow(kind, &urgency.tenant) => {
-                Some(queue_timeout.min(SLOW_WEBHOOK_QUEUE_TIMEOUT))
-            }
-            _ => queue_timeout,
-        };
+        if ticket.window.is_none() {
+            ticket.window = verb.write_kind(resource).map(WindowUse::Own);
+        }
         async move {
             if let Some(limit) = read_limit {
-                let sending = Box::pin(limit.send(api, &urgency, hints.needed_at, verb.request(resource, Vec::new())?));
+                let sending = Box::pin(limit.send(api, &ticket, verb.request(resource, Vec::new())?));
                 return verb.check(resource, sending.await?);
             }
-            let sending = match queue_timeout {
-                None => api.turn_with_hints(&urgency, is_write, hints).await,
-                Some(queue_timeout) => Box::pin(timeout(queue_timeout, api.turn_with_hints(&urgency, is_write, hints)))
-                    .await
-                    .unwrap_or_else(|_elapsed| Err(ApiFailure::withdrawn())),
-            }
-            .and_then(|turn| Ok(turn.send(verb.request(resource, body()?)?)))?;
+            let sending = api.queue(&ticket, is_write).await?.send(verb.request(resource, body()?)?);
             verb.check(resource, sending.await?)
         }
     }
 }
 
 impl Verb<'_> {
-    fn namespace(self) -> Arc<str> {
-        match self {
-            Self::Get(key) | Self::Patch(key, _) | Self::Delete(key) => key.namespace.clone(),
-            Self::Create(namespace) => namespace.clone(),
-            Self::List((namespace, _)) => namespace.unwrap_or_default().into(),
-        }
-    }
-
     /// The kind of write for the write window, or `None` if admission webhooks rarely intercept this request.
     fn write_kind(self, resource: ResourceKind) -> Option<WriteKind> {
         Some(match (self, resource) {
@@ -239,7 +177,7 @@ impl Verb<'_> {
             |key: &ObjectKey| format!("{}/{}", resource.collection(Some(&key.namespace)), percent::encode(&key.name));
         let (method, path, content) = match self {
             Self::Get(key) => (Method::GET, object(key), JSON),
-            Self::List((_, path)) => (Method::GET, path.clone(), JSON),
+            Self::List(path) => (Method::GET, path.to_owned(), JSON),
             Self::Create(namespace) => (Method::POST, resource.collection(Some(namespace)), JSON),
             Self::Patch(key, Patch::Json) => (Method::PATCH, object(key), "application/json-patch+json"),
             Self::Patch(key, Patch::Merge) => (Method::PATCH, object(key), MERGE),

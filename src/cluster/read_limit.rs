@@ -6,10 +6,8 @@ use bytes::Bytes;
 use dashmap::DashMap;
 use tokio::sync::Semaphore;
 
-use super::api_client::QueueHints;
-use super::lanes::due;
-use super::{ApiClient, ApiRequest, Lane, Urgency};
-use crate::model::{ApiFailure, WallTime};
+use super::{ApiClient, ApiRequest, Ticket};
+use crate::model::{ApiFailure, Class};
 
 /// The limit for the whole process. It is low, so that hanging reads leave request slots for the runs even when the
 /// client's concurrency is at its minimum.
@@ -31,38 +29,31 @@ impl Default for ReadLimit {
 }
 
 impl ReadLimit {
-    /// From `needed_at` on, the read competes with the creates. That includes its wait for the namespace's permit, or
+    /// Once it is needed, the read competes with the creates. That includes its wait for the namespace's permit, or
     /// an overloaded namespace would get only a few reads a minute.
     pub(super) async fn send(
         &self,
         api: &ApiClient,
-        urgency: &Urgency,
-        needed_at: Option<WallTime>,
+        ticket: &Ticket<'_>,
         read: ApiRequest,
     ) -> Result<Bytes, ApiFailure> {
         let new = || Arc::new(Semaphore::new(MOST_PER_NAMESPACE));
-        let namespace = self.namespaces.entry(urgency.tenant.clone()).or_insert_with(new).clone();
+        let namespace = self.namespaces.entry(ticket.namespace.clone()).or_insert_with(new).clone();
         let own_permit = namespace.acquire_owned().await;
-        let response = self.send_in_turn(api, urgency, needed_at, read).await;
+        let response = self.send_in_turn(api, ticket, read).await;
         drop(own_permit);
-        self.namespaces.remove_if(&urgency.tenant, |_, namespace| Arc::strong_count(namespace) == 1);
+        self.namespaces.remove_if(&ticket.namespace, |_, namespace| Arc::strong_count(namespace) == 1);
         response
     }
 
-    async fn send_in_turn(
-        &self,
-        api: &ApiClient,
-        urgency: &Urgency,
-        needed_at: Option<WallTime>,
-        read: ApiRequest,
-    ) -> Result<Bytes, ApiFailure> {
-        let turn = api.turn_with_hints(urgency, false, QueueHints { needed_at, ..QueueHints::default() }).await?;
+    async fn send_in_turn(&self, api: &ApiClient, ticket: &Ticket<'_>, read: ApiRequest) -> Result<Bytes, ApiFailure> {
+        let turn = api.queue(ticket, false).await?;
         if let Ok(_permit) = self.in_flight.try_acquire() {
             return turn.send(read).await;
         }
         // The read has had its turn, so it does not queue again behind its namespace while it holds the permit.
         drop(turn);
         let _permit = self.in_flight.acquire().await;
-        api.send(Urgency { lane: Lane::Create, due: Some(due::FIRST), ..urgency.clone() }, read).await
+        api.submit(&ticket.promoted(Class::First), read).await
     }
 }

@@ -31,10 +31,10 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use self::credits::{Credits, FirstRequest, SharedCredits};
-use super::lanes::{Lane, Urgency};
 use super::metrics::LaneMetrics;
+use super::ticket::{Lane, Ticket, WriteKind};
 use crate::clock::Clock;
-use crate::model::{Flavor, WallTime};
+use crate::model::Class;
 use crate::util::lock::Mutex;
 
 /// The number of concurrent writes without a credit. Together with the other probes and [`LONGEST_CREDIT`], this
@@ -59,30 +59,8 @@ const LAGGING_FOR: Duration = Duration::from_secs(25 * 3600);
 /// webhooks.
 const ROUND: Duration = Duration::from_secs(1);
 
-/// A kind of write, as the rules of a webhook select it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum WriteKind {
-    CreateJob(Flavor),
-    PatchJob(Flavor),
-    DeleteJob(Flavor),
-    PatchCronJob(Flavor),
-    CreatePod,
-    PatchPod,
-    DeletePod,
-}
-
-impl WriteKind {
-    pub(super) fn is_create(self) -> bool {
-        matches!(self, Self::CreateJob(_) | Self::CreatePod)
-    }
-
-    fn is_for_pods(self) -> bool {
-        matches!(self, Self::CreatePod | Self::PatchPod | Self::DeletePod)
-    }
-}
-
-/// Order within a flow: lane, scheduled time, arrival.
-type Rank = (Lane, WallTime, u64);
+/// Order within a flow: lane, class, arrival.
+type Rank = (Lane, Class, u64);
 
 /// The order in which waiting flows get a permit. The lowest goes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,8 +78,7 @@ struct FlowTurn {
     round: Option<Instant>,
     /// A hash of the namespace for a new flow, otherwise 0.
     shuffle: u64,
-    /// A sequence number.
-    ticket: u64,
+    sequence: u64,
 }
 
 /// Grants the permits for writes that pass admission webhooks.
@@ -172,13 +149,13 @@ impl Window {
     }
 
     /// Waits for a permit. Cancel safe.
-    pub(super) async fn enter(self: &Arc<Self>, kind: WriteKind, urgency: &Urgency) -> Permit {
+    pub(super) async fn enter(self: &Arc<Self>, kind: WriteKind, ticket: &Ticket<'_>) -> Permit {
         loop {
             let (sender, receiver) = oneshot::channel();
-            let rank = self.lock().enqueue(kind, urgency, sender, self.clock.mono());
-            self.metrics.queued(urgency.lane).inc();
-            let _waiter = Waiter { window: self, kind, urgency, rank };
-            self.grant(kind, &urgency.tenant);
+            let rank = self.lock().enqueue(kind, ticket, sender, self.clock.mono());
+            self.metrics.queued(ticket.lane).inc();
+            let _waiter = Waiter { window: self, kind, ticket, rank };
+            self.grant(kind, &ticket.namespace);
             if let Ok(permit) = receiver.await {
                 return permit;
             }
@@ -217,11 +194,11 @@ impl Window {
 }
 
 impl State {
-    fn enqueue(&mut self, kind: WriteKind, urgency: &Urgency, sender: oneshot::Sender<Permit>, now: Instant) -> Rank {
+    fn enqueue(&mut self, kind: WriteKind, ticket: &Ticket<'_>, sender: oneshot::Sender<Permit>, now: Instant) -> Rank {
         self.sweep(now);
         let turn = self.next_turn(now);
-        let rank = (urgency.lane, urgency.due.unwrap_or(WallTime::MAX_UTC), turn.ticket);
-        self.kinds.entry(kind).or_default().update(&urgency.tenant, |flow, _| {
+        let rank = (ticket.lane, ticket.class, turn.sequence);
+        self.kinds.entry(kind).or_default().update(&ticket.namespace, |flow, _| {
             if flow.waiting.is_empty() {
                 flow.turn = turn;
             }
@@ -232,7 +209,7 @@ impl State {
 
     fn next_turn(&mut self, now: Instant) -> FlowTurn {
         let round = self.last_turn.round.filter(|began| now < *began + ROUND).or(Some(now));
-        self.last_turn = FlowTurn { round, shuffle: 0, ticket: self.last_turn.ticket + 1 };
+        self.last_turn = FlowTurn { round, shuffle: 0, sequence: self.last_turn.sequence + 1 };
         self.last_turn
     }
 
@@ -303,7 +280,7 @@ impl State {
             let (_, sender) = flow.waiting.pop_first()?;
             flow.in_flight += 1;
             flow.turn = turn;
-            Some((sender, flow.lowest_latency.is_none().then(|| shared.on_sent(now, turn.ticket))))
+            Some((sender, flow.lowest_latency.is_none().then(|| shared.on_sent(now, turn.sequence))))
         })?;
         *flows.counter(source, namespace) += 1;
         if matches!(source, Source::Probe) {
@@ -426,15 +403,15 @@ impl Drop for Permit {
 struct Waiter<'a> {
     window: &'a Window,
     kind: WriteKind,
-    urgency: &'a Urgency,
+    ticket: &'a Ticket<'a>,
     rank: Rank,
 }
 
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
-        self.window.metrics.queued(self.urgency.lane).dec();
+        self.window.metrics.queued(self.ticket.lane).dec();
         if let Some(flows) = self.window.lock().kinds.get_mut(&self.kind) {
-            flows.update(&self.urgency.tenant, |flow, _| flow.waiting.remove(&self.rank));
+            flows.update(&self.ticket.namespace, |flow, _| flow.waiting.remove(&self.rank));
         }
     }
 }

@@ -57,7 +57,7 @@ pub use due::{CLOCKS_DIFFER_BY, Timetable, WAKE_DELAY};
 pub(crate) use edits::{Edit, ScheduleState};
 pub use memory::Memory;
 pub(crate) use request::{
-    Context, CronJobValidity, Expiry, Failover, Notice, Priority, Protection, Rank, ReconcileProgress, ReconcileReport,
+    Context, CronJobValidity, Expiry, Failover, Notice, Priority, Protection, ReconcileProgress, ReconcileReport,
     ReconcileRequest, ReconcileResponse,
 };
 pub use rules::Rule;

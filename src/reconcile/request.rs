@@ -11,8 +11,8 @@ use super::call::{Answer, Call, Outcome};
 use super::coordinator::Coordinator;
 use super::edits::Edit;
 use crate::model::{
-    ApiFailure, CronJob, CronJobSelector, CronJobStatus, EventContent, FinishedRun, History, InvalidReason, Job,
-    NewJob, ObjectKey, RunRecord, Uid, WallTime,
+    ApiFailure, Class, CronJob, CronJobSelector, CronJobStatus, EventContent, FinishedRun, History, InvalidReason, Job,
+    Needed, NewJob, ObjectKey, RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 
@@ -172,39 +172,27 @@ pub(crate) enum Expiry {
     NewVersion,
 }
 
-/// The position of a request among the creates of its namespace.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Rank {
-    First,
-    /// With the run that should start by this time.
-    Run(WallTime),
-    /// After all runs and their Pods.
-    #[default]
-    Upkeep,
-}
-
 /// How urgent a request is, and when it is no longer wanted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Priority {
-    /// From this time on it competes with the creates. The client sets a time for a request that has none.
-    pub(crate) needed_at: Option<WallTime>,
-    pub(crate) rank: Rank,
+    pub(crate) needed: Needed,
+    /// `None` for upkeep, which follows all runs and their Pods.
+    pub(crate) class: Option<Class>,
+    /// It deletes a Job whose replacement must follow without another wait.
+    pub(crate) precedes_create: bool,
     /// It is withdrawn if it is still queued at this time.
     pub(crate) send_by: Option<WallTime>,
     pub(crate) expiry: Option<Expiry>,
 }
 
 impl Priority {
-    /// A time in the past of every clock.
-    pub(super) const AT_ONCE: Option<WallTime> = Some(WallTime::UNIX_EPOCH);
-
-    pub(crate) fn at_once(rank: Rank) -> Self {
-        Self { needed_at: Self::AT_ONCE, rank, ..Self::default() }
+    pub(crate) fn at_once(class: Class) -> Self {
+        Self { needed: Needed::Now, class: Some(class), ..Self::default() }
     }
 
     /// Whether a run is waiting for the response.
     pub(crate) fn is_urgent(&self) -> bool {
-        self.needed_at == Self::AT_ONCE && self.rank != Rank::Upkeep
+        self.needed == Needed::Now && self.class.is_some()
     }
 }
 

@@ -8,7 +8,6 @@ use futures::future::join_all;
 
 use super::*;
 use crate::cluster::ReadLimit;
-use crate::cluster::lanes::Lane;
 use crate::cluster::testing::{
     Reply, Server, channel_body, connection_reset, fixed_body, no_response, rejection, reply, settle,
 };
@@ -317,7 +316,7 @@ async fn limited_reads_that_wait_behind_their_namespace_delay_no_read_of_another
     let options = ApiClientOptions { rate: Some(RateLimit { qps: 3.0, burst: 8 }), ..Default::default() };
     let (client, limit) = (client(&server, options), ReadLimit::default());
     let read = async |namespace: &str| {
-        limit.send(&client, &urgency_in(namespace, Lane::Read), None, request(Method::GET)).await.unwrap();
+        limit.send(&client, &urgency_in(namespace, Lane::Read).into(), request(Method::GET)).await.unwrap();
     };
     let creates = join_all((0..300).map(|_| client.send(urgency_in("busy", Lane::Create), request(Method::POST))));
     let busy_reads = async {
@@ -337,10 +336,9 @@ async fn only_four_limited_reads_are_in_flight() {
     let server = Server::default();
     server.respond_by_default(|_| slow(Duration::from_secs(10)));
     let (client, limit) = (client(&server, ApiClientOptions::default()), ReadLimit::default());
-    let urgencies: Vec<Urgency> = (0..12).map(|number| urgency_in(&number.to_string(), Lane::Read)).collect();
+    let tickets: Vec<Ticket<'_>> = (0..12).map(|number| urgency_in(&number.to_string(), Lane::Read).into()).collect();
     let begun = Clock::system().mono();
-    let responses =
-        join_all(urgencies.iter().map(|urgency| limit.send(&client, urgency, None, request(Method::GET)))).await;
+    let responses = join_all(tickets.iter().map(|ticket| limit.send(&client, ticket, request(Method::GET)))).await;
     assert!(responses.iter().all(Result::is_ok));
     assert_eq!((Clock::system().mono() - begun).as_secs(), 30);
 }
@@ -351,9 +349,9 @@ async fn beside_its_creates_a_namespace_has_only_eight_status_writes_in_flight()
     server.respond_by_default(|_| slow(Duration::from_secs(10)));
     let client = client(&server, ApiClientOptions::default());
     let create = async {
-        let hints = QueueHints { kind: Some(WriteKind::CreatePod), ..QueueHints::default() };
-        let urgency = Urgency { due: Some(due::PODS), ..urgency_in("busy", Lane::Create) };
-        client.turn_with_hints(&urgency, true, hints).await.unwrap().send(request(Method::POST)).await.unwrap();
+        let window = Some(WindowUse::Own(WriteKind::CreatePod));
+        let ticket = Ticket { class: Class::Pod, window, ..Ticket::new("busy".into(), Lane::Create) };
+        client.submit(&ticket, request(Method::POST)).await.unwrap();
     };
     let statuses = |namespace| {
         join_all(

@@ -44,9 +44,10 @@ use self::budget::Budget;
 use self::correlate::{Correlator, RecordedEvent};
 use self::write::{RETRY_DELAY, Writer};
 use super::api_client::ApiClient;
-use super::lanes::{Lane, Lanes, Slot, Urgency};
+use super::lanes::{Lanes, Slot};
 use super::limit::Limit;
 use super::metrics::{EventMetrics, LaneMetrics};
+use super::ticket::{Lane, Ticket};
 use crate::clock::Clock;
 use crate::model::{EventContent, EventType, LONGEST_MESSAGE_BYTES, ObjectReference, shortened};
 
@@ -242,7 +243,7 @@ impl EventTask {
 /// Waits for the permit that lets one more event of `namespace` leave the backlog.
 fn request_permit(permits: Arc<Lanes>, namespace: Arc<str>) -> BoxFuture<'static, (Arc<str>, Slot)> {
     Box::pin(async move {
-        let permit = permits.enter(&Urgency { lane: Lane::Event, due: None, tenant: namespace.clone() }).await;
+        let permit = permits.enter(&Ticket::new(namespace.clone(), Lane::Event)).await;
         (namespace, permit)
     })
 }

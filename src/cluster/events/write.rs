@@ -20,9 +20,10 @@ use tokio_util::sync::CancellationToken;
 use super::wire::OutgoingEvent;
 use crate::cluster::ApiRequest;
 use crate::cluster::api_client::ApiClient;
-use crate::cluster::lanes::{Lane, Lanes, Slot, Urgency};
+use crate::cluster::lanes::{Lanes, Slot};
 use crate::cluster::limit::Limit;
 use crate::cluster::metrics::{EventMetrics, LaneMetrics};
+use crate::cluster::ticket::{Lane, Ticket};
 use crate::model::ApiFailure;
 
 /// The number of attempts while the API server is unavailable, as in client-go.
@@ -138,7 +139,7 @@ impl Write {
     }
 
     async fn try_once(&mut self, context: &WriteContext) -> Result<(), ApiFailure> {
-        let _slot = context.slots.enter(&self.urgency()).await;
+        let _slot = context.slots.enter(&self.ticket()).await;
         self.permit = None;
         if self.event.is_repeated {
             match self.send(context, self.event.patch()).await {
@@ -161,11 +162,11 @@ impl Write {
             message: e.to_string().into(),
             ..ApiFailure::default()
         })?;
-        context.client.send(self.urgency(), request).await.map(|_body| ())
+        context.client.submit(&self.ticket(), request).await.map(|_body| ())
     }
 
-    fn urgency(&self) -> Urgency {
-        Urgency { lane: Lane::Event, due: None, tenant: self.event.namespace().into() }
+    fn ticket(&self) -> Ticket<'static> {
+        Ticket::new(self.event.namespace().into(), Lane::Event)
     }
 }
 

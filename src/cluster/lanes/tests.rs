@@ -13,12 +13,12 @@ fn lanes(limit: usize) -> Arc<Lanes> {
     Lanes::new(Limit::fixed(limit), LaneMetrics::default())
 }
 
-fn urgency(lane: Lane, tenant: &str) -> Urgency {
-    Urgency { lane, due: None, tenant: tenant.into() }
+fn ticket(lane: Lane, tenant: &str) -> Ticket<'static> {
+    Ticket::new(tenant.into(), lane)
 }
 
-fn due(lane: Lane, second: i64) -> Urgency {
-    Urgency { due: chrono::Utc.timestamp_opt(second, 0).single(), ..urgency(lane, "ns") }
+fn due(lane: Lane, second: i64) -> Ticket<'static> {
+    Ticket { class: Class::Start(chrono::Utc.timestamp_opt(second, 0).unwrap()), ..ticket(lane, "ns") }
 }
 
 /// Polls once with a waker that does nothing.
@@ -46,9 +46,9 @@ fn check(lanes: &Lanes, in_flight: usize, waiting: usize) {
 
 /// Queues `waiters` in order behind a single occupied slot, and returns their indices in the order in which they get
 /// it.
-async fn order_of_service(waiters: &[Urgency]) -> Vec<usize> {
+async fn order_of_service(waiters: &[Ticket<'_>]) -> Vec<usize> {
     let lanes = lanes(1);
-    let holder = lanes.enter(&urgency(Lane::Event, "holder")).await;
+    let holder = lanes.enter(&ticket(Lane::Event, "holder")).await;
     let mut waiting: Vec<_> = waiters.iter().map(|u| Some(Box::pin(lanes.enter(u)))).collect();
     for future in waiting.iter_mut().flatten() {
         assert!(poll(future).is_none());
@@ -70,23 +70,23 @@ async fn order_of_service(waiters: &[Urgency]) -> Vec<usize> {
 #[tokio::test]
 async fn a_more_urgent_lane_goes_first_and_equals_go_in_order_of_arrival() {
     let lanes = [Lane::Event, Lane::Read, Lane::Create, Lane::Delete, Lane::Status, Lane::Create];
-    let waiters: Vec<_> = lanes.iter().map(|lane| urgency(*lane, "ns")).collect();
+    let waiters: Vec<_> = lanes.iter().map(|lane| ticket(*lane, "ns")).collect();
     assert_eq!(order_of_service(&waiters).await, [2, 5, 4, 3, 1, 0]);
 }
 
 #[tokio::test]
 async fn within_a_lane_the_earlier_scheduled_time_goes_first_and_none_goes_last() {
-    let waiters = [urgency(Lane::Create, "ns"), due(Lane::Create, 60), due(Lane::Create, 0), due(Lane::Status, 0)];
+    let waiters = [ticket(Lane::Create, "ns"), due(Lane::Create, 60), due(Lane::Create, 0), due(Lane::Status, 0)];
     assert_eq!(order_of_service(&waiters).await, [2, 1, 0, 3]);
 }
 
 #[tokio::test]
 async fn no_more_than_the_limit_are_in_flight() {
     let lanes = lanes(2);
-    let first = lanes.enter(&urgency(Lane::Create, "a")).await;
-    let _second = lanes.enter(&urgency(Lane::Create, "b")).await;
-    let urgency = urgency(Lane::Create, "c");
-    let mut third = pin!(lanes.enter(&urgency));
+    let first = lanes.enter(&ticket(Lane::Create, "a")).await;
+    let _second = lanes.enter(&ticket(Lane::Create, "b")).await;
+    let ticket = ticket(Lane::Create, "c");
+    let mut third = pin!(lanes.enter(&ticket));
     assert!(poll(&mut third).is_none());
     drop(first);
     assert!(poll(&mut third).is_some());
@@ -97,7 +97,7 @@ async fn during_a_burst() -> (Arc<Lanes>, Vec<Slot>) {
     let lanes = lanes(16);
     let mut slots = Vec::new();
     for _ in 0..14 {
-        slots.push(lanes.enter(&urgency(Lane::Create, "burst")).await);
+        slots.push(lanes.enter(&ticket(Lane::Create, "burst")).await);
     }
     (lanes, slots)
 }
@@ -105,12 +105,12 @@ async fn during_a_burst() -> (Arc<Lanes>, Vec<Slot>) {
 #[tokio::test]
 async fn an_eighth_is_reserved_for_tenants_with_few_in_flight_in_any_lane() {
     let (lanes, mut slots) = during_a_burst().await;
-    let burst = [urgency(Lane::Create, "burst"), urgency(Lane::Status, "burst")];
-    let mut waiting: Vec<_> = burst.iter().map(|urgency| Box::pin(lanes.enter(urgency))).collect();
+    let burst = [ticket(Lane::Create, "burst"), ticket(Lane::Status, "burst")];
+    let mut waiting: Vec<_> = burst.iter().map(|ticket| Box::pin(lanes.enter(ticket))).collect();
     assert!(waiting.iter_mut().all(|waiter| poll(waiter).is_none()));
     for lane in [Lane::Create, Lane::Status, Lane::Delete, Lane::Read, Lane::Event] {
         // It arrives after the whole burst and its lane is no more urgent, yet it gets a slot at once.
-        let lone = urgency(lane, "lone");
+        let lone = ticket(lane, "lone");
         let first = poll(&mut Box::pin(lanes.enter(&lone)));
         assert!(first.is_some(), "{lane:?}");
         assert!(poll(&mut Box::pin(lanes.enter(&lone))).is_none(), "the last one is for a tenant with none in flight");
@@ -124,7 +124,7 @@ async fn an_eighth_is_reserved_for_tenants_with_few_in_flight_in_any_lane() {
 async fn the_namespace_with_fewer_in_flight_goes_before_one_with_an_earlier_scheduled_time() {
     let (lanes, mut slots) = during_a_burst().await;
     let [burst, few] = [("burst", 0), ("few", 60)]
-        .map(|(tenant, second)| Urgency { tenant: tenant.into(), ..due(Lane::Create, second) });
+        .map(|(tenant, second)| Ticket { namespace: tenant.into(), ..due(Lane::Create, second) });
     let _reserved = lanes.enter(&few).await;
     let (mut earlier, mut later) = (pin!(lanes.enter(&burst)), pin!(lanes.enter(&few)));
     assert!(poll(&mut earlier).is_none() && poll(&mut later).is_none());
@@ -137,8 +137,8 @@ async fn the_namespace_with_fewer_in_flight_goes_before_one_with_an_earlier_sche
 fn during_a_burst_other_namespaces_get_several_reserved_slots_but_never_all() {
     let lanes = lanes(64);
     let enter_all = |tenant| -> Vec<Slot> {
-        let urgency = urgency(Lane::Create, tenant);
-        std::iter::from_fn(|| poll(&mut Box::pin(lanes.enter(&urgency)))).collect()
+        let ticket = ticket(Lane::Create, tenant);
+        std::iter::from_fn(|| poll(&mut Box::pin(lanes.enter(&ticket)))).collect()
     };
     let (burst, second, third) = (enter_all("burst"), enter_all("second"), enter_all("third"));
     assert_eq!([burst.len(), second.len(), third.len()], [56, 4, 2]);
@@ -147,8 +147,8 @@ fn during_a_burst_other_namespaces_get_several_reserved_slots_but_never_all() {
 #[test]
 fn status_writes_overtake_a_burst_of_creates_only_in_reserved_slots() {
     let lanes = lanes(16);
-    let create = urgency(Lane::Create, "burst");
-    let statuses: Vec<_> = (0..100).map(|number| urgency(Lane::Status, &format!("ns-{number}"))).collect();
+    let create = ticket(Lane::Create, "burst");
+    let statuses: Vec<_> = (0..100).map(|number| ticket(Lane::Status, &format!("ns-{number}"))).collect();
     let _first_create = poll(&mut Box::pin(lanes.enter(&create)));
     let mut waiting: Vec<_> = statuses.iter().map(|status| Box::pin(lanes.enter(status))).collect();
     let mut sent = Vec::new();
@@ -168,9 +168,9 @@ fn status_writes_overtake_a_burst_of_creates_only_in_reserved_slots() {
 #[tokio::test]
 async fn a_reserved_slot_goes_to_the_most_urgent_lane() {
     let (lanes, _slots) = during_a_burst().await;
-    let first = lanes.enter(&urgency(Lane::Read, "a")).await;
-    let _second = lanes.enter(&urgency(Lane::Read, "b")).await;
-    let (status, create) = (urgency(Lane::Status, "c"), urgency(Lane::Create, "d"));
+    let first = lanes.enter(&ticket(Lane::Read, "a")).await;
+    let _second = lanes.enter(&ticket(Lane::Read, "b")).await;
+    let (status, create) = (ticket(Lane::Status, "c"), ticket(Lane::Create, "d"));
     let (mut status, mut create) = (Box::pin(lanes.enter(&status)), Box::pin(lanes.enter(&create)));
     assert!(poll(&mut status).is_none() && poll(&mut create).is_none());
     drop(first);
@@ -183,10 +183,10 @@ async fn a_burst_above_a_lowered_limit_does_not_block_other_tenants() {
     let lanes = Lanes::new(Limit::new(Concurrency { start: 32, min: 16, max: 32 }), LaneMetrics::default());
     let mut burst = Vec::new();
     for _ in 0..28 {
-        burst.push(lanes.enter(&urgency(Lane::Create, "burst")).await);
+        burst.push(lanes.enter(&ticket(Lane::Create, "burst")).await);
     }
     burst.swap_remove(0).finish(LoadSignal::Congested);
-    let lone = ["a", "b", "c"].map(|tenant| urgency(Lane::Status, tenant));
+    let lone = ["a", "b", "c"].map(|tenant| ticket(Lane::Status, tenant));
     let sent = lone.each_ref().map(|lone| poll(&mut Box::pin(lanes.enter(lone))));
     assert_eq!(sent.each_ref().map(Option::is_some), [true, true, false], "an eighth of 16 is reserved");
 }
@@ -194,12 +194,12 @@ async fn a_burst_above_a_lowered_limit_does_not_block_other_tenants() {
 #[tokio::test]
 async fn a_dropped_waiter_leaks_no_queue_entry_or_slot() {
     let lanes = lanes(1);
-    let urgency = urgency(Lane::Create, "ns");
-    let holder = lanes.enter(&urgency).await;
-    let mut waiting = Box::pin(lanes.enter(&urgency));
+    let ticket = ticket(Lane::Create, "ns");
+    let holder = lanes.enter(&ticket).await;
+    let mut waiting = Box::pin(lanes.enter(&ticket));
     assert!(poll(&mut waiting).is_none());
     drop(waiting);
-    let mut granted = Box::pin(lanes.enter(&urgency));
+    let mut granted = Box::pin(lanes.enter(&ticket));
     assert!(poll(&mut granted).is_none());
     drop(holder);
     // The slot has been sent to the waiter, which is dropped before it receives it.
@@ -214,10 +214,10 @@ async fn congestion_in_one_epoch_lowers_the_limit_once_and_the_excess_drains() {
     let lanes = Lanes::new(Limit::new(Concurrency { start: 4, min: 1, max: 4 }), LaneMetrics::default());
     let mut slots = Vec::new();
     for tenant in ["a", "b", "c", "d"] {
-        slots.push(lanes.enter(&urgency(Lane::Create, tenant)).await);
+        slots.push(lanes.enter(&ticket(Lane::Create, tenant)).await);
     }
-    let urgency = urgency(Lane::Create, "e");
-    let mut next = Box::pin(lanes.enter(&urgency));
+    let ticket = ticket(Lane::Create, "e");
+    let mut next = Box::pin(lanes.enter(&ticket));
     assert!(poll(&mut next).is_none());
     for slot in slots.drain(..2) {
         slot.finish(LoadSignal::Congested);
@@ -246,8 +246,8 @@ fn any_op() -> impl proptest::strategy::Strategy<Value = Op> {
     ]
 }
 
-fn any_urgency(lane: u8, second: i64, tenant: u8) -> Urgency {
-    Urgency { tenant: format!("t{tenant}").into(), ..due(Lane::ALL[usize::from(lane)], second) }
+fn any_ticket(lane: u8, second: i64, tenant: u8) -> Ticket<'static> {
+    Ticket { namespace: format!("t{tenant}").into(), ..due(Lane::ALL[usize::from(lane)], second) }
 }
 
 proptest::proptest! {
@@ -261,8 +261,8 @@ proptest::proptest! {
         for op in ops {
             match op {
                 Op::Enter(lane, second, tenant) => {
-                    let (lanes, urgency) = (lanes.clone(), any_urgency(lane, second, tenant));
-                    waiting.push(Box::pin(async move { lanes.enter(&urgency).await }));
+                    let (lanes, ticket) = (lanes.clone(), any_ticket(lane, second, tenant));
+                    waiting.push(Box::pin(async move { lanes.enter(&ticket).await }));
                 }
                 Op::Cancel(index) if !waiting.is_empty() => drop(waiting.swap_remove(index % waiting.len())),
                 Op::Finish(index, signal) if !held.is_empty() => {

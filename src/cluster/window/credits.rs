@@ -65,9 +65,9 @@ pub(super) struct SharedCredits {
 }
 
 impl SharedCredits {
-    pub(super) fn on_sent(&mut self, now: Instant, ticket: u64) -> FirstRequest {
-        self.in_flight.insert((now, ticket));
-        (now, ticket)
+    pub(super) fn on_sent(&mut self, now: Instant, sequence: u64) -> FirstRequest {
+        self.in_flight.insert((now, sequence));
+        (now, sequence)
     }
 
     /// Removes a finished or cancelled request, and returns whether it had fallen behind.

@@ -8,6 +8,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::*;
+use crate::model::{Flavor, WallTime};
 
 const JOBS: WriteKind = WriteKind::CreateJob(Flavor::Kubernetes);
 const PODS: WriteKind = WriteKind::CreatePod;
@@ -37,8 +38,8 @@ async fn burst(
 ) -> (Duration, Duration) {
     let start = window.clock.mono();
     let writes = namespaces.cycle().take(count).map(async |namespace| {
-        let urgency = Urgency { lane: Lane::Create, due: None, tenant: namespace.to_string().into() };
-        let permit = window.enter(kind, &urgency).await;
+        let ticket = Ticket::new(namespace.to_string().into(), Lane::Create);
+        let permit = window.enter(kind, &ticket).await;
         let sent = window.clock.mono();
         let _worker = webhook.workers.acquire().await;
         sleep(webhook.each).await;

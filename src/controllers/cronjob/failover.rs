@@ -8,7 +8,7 @@ use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use super::shared::Shared;
-use crate::cluster::{Lane, Leadership};
+use crate::cluster::Leadership;
 use crate::model::compare_versions;
 use crate::reconcile::Failover;
 
@@ -33,7 +33,7 @@ impl FailoverState {
             return;
         }
         let cached = shared.cronjobs.version().unwrap_or_default();
-        match shared.calls.cronjobs(Lane::Read).version(shared.namespace.as_deref()).await {
+        match shared.calls.cronjobs_version(shared.namespace.as_deref()).await {
             // After a restore from a backup, versions start lower and the cache has not noticed yet.
             Ok(version) if compare_versions(&cached, &version).is_some_and(Ordering::is_gt) => {}
             Ok(version) => _ = self.version.set(version),

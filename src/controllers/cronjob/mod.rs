@@ -35,7 +35,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join};
 
 use self::actor::{CronJobs, Message};
-pub(super) use self::calls::{Calls, Terms};
+pub(super) use self::calls::Calls;
 pub(super) use self::coordination::Tables;
 use self::failover::FailoverState;
 use self::finalizers::Finalizers;
@@ -77,12 +77,7 @@ impl CronJobController {
             created_jobs: deps.created_jobs.clone(),
             backlogs: (flavor == Flavor::Kubernetes).then(|| deps.backlogs.clone()),
             probed: AtomicBool::new(false),
-            calls: Calls::new(
-                deps.api.clone(),
-                deps.clock.clone(),
-                flavor,
-                ManagedBy::new(flavor, options, &deps.run_options),
-            ),
+            calls: Calls::new(deps.api.clone(), flavor, ManagedBy::new(flavor, options, &deps.run_options)),
             permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor, deps.namespace.clone()),
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),

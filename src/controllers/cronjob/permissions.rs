@@ -10,8 +10,8 @@ use tokio::time::{Instant, timeout};
 
 use crate::api::{ACCESS_REVIEWS_PATH, ResourceKind};
 use crate::clock::Clock;
-use crate::cluster::{ApiClient, ApiRequest, JSON, Lane, Urgency};
-use crate::model::{Flavor, WallTime};
+use crate::cluster::{ApiClient, ApiRequest, JSON, Lane, Ticket};
+use crate::model::{Class, Flavor};
 
 /// How long the result of a review is cached.
 const VALID_FOR: Duration = Duration::from_secs(60);
@@ -81,8 +81,8 @@ impl Permissions {
             resource.access_review("patch", namespace),
         )
         .ok()?;
-        let urgency = Urgency { lane: Lane::Create, due: Some(WallTime::UNIX_EPOCH), tenant: "".into() };
-        let response = self.api.send(urgency, request).await;
+        let ticket = Ticket { class: Class::First, ..Ticket::new("".into(), Lane::Create) };
+        let response = self.api.submit(&ticket, request).await;
         let response =
             response.inspect_err(|error| tracing::warn!(%resource, %error, "cannot check a permission")).ok()?;
         serde_json::from_slice::<Value>(&response).ok()?["status"]["allowed"].as_bool()

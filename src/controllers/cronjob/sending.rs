@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::calls::{SHORTEST_WAIT, Terms};
 use super::shared::Shared;
+use crate::cluster::{Check, SHORTEST_WAIT};
 use crate::engine::StepContext;
 use crate::model::{ApiFailure, CronJob, WallTime};
-use crate::reconcile::{Expiry, Present, Reconcile, ReconcileRequest, ReconcileResponse};
+use crate::reconcile::{Expiry, Present, Priority, Reconcile, ReconcileRequest, ReconcileResponse};
 
 /// Most responses arrive within this time, so the cache is rarely polled.
 const CHECK_CACHE_EVERY: Duration = Duration::from_millis(250);
@@ -25,20 +25,17 @@ impl Shared {
         engine: &StepContext,
     ) -> ReconcileResponse {
         let stands = || reconcile.stands(&self.present(reconcile));
-        let terms = Terms {
-            priority: reconcile.priority(),
-            check: Some(&stands),
-            precedes_create: reconcile.precedes_create(),
-        };
-        if !terms.priority.is_urgent() {
+        let priority = reconcile.priority();
+        if !priority.is_urgent() {
             // No run waits for this request, so another reconcile may take the worker.
             engine.give_way();
         }
-        match terms.priority.expiry {
-            None => self.calls.perform(&terms, request).await,
+        match priority.expiry {
+            None => self.calls.perform(request, &priority, Some(&stands)).await,
             // Boxed, so that the timer does not enlarge the future of every reconcile.
             Some(expiry) => {
-                Box::pin(self.send_until(self.expire(expiry, reconcile.cached(), engine), &terms, request)).await
+                let expired = self.expire(expiry, reconcile.cached(), engine);
+                Box::pin(self.send_until(expired, request, &priority, &stands)).await
             }
         }
     }
@@ -46,12 +43,13 @@ impl Shared {
     async fn send_until(
         &self,
         expired: impl Future<Output = ApiFailure>,
-        terms: &Terms<'_>,
         request: &ReconcileRequest,
+        priority: &Priority,
+        check: Check<'_>,
     ) -> ReconcileResponse {
         tokio::select! {
             biased;
-            response = self.calls.perform(terms, request) => response,
+            response = self.calls.perform(request, priority, Some(check)) => response,
             failure = expired => match request {
                 ReconcileRequest::DeleteJob { .. } => ReconcileResponse::Deleted(Err(failure)),
                 _ => ReconcileResponse::CronJob(Err(failure)),

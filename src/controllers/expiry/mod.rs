@@ -14,7 +14,7 @@ use super::{Counts, Deps, Options, Registration};
 use crate::api::delete_body;
 use crate::cache::{CacheStatus, JobView};
 use crate::clock::Clock;
-use crate::cluster::{Change, Lane};
+use crate::cluster::{Change, Lane, Ticket};
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::jobs::expires_at;
 use crate::model::{ApiFailure, BatchJob, ObjectKey, WallTime};
@@ -42,7 +42,8 @@ impl ExpiredJobs {
     /// # Errors
     /// The GET or the DELETE failed.
     async fn delete(&self, cached: &BatchJob) -> Result<Option<WallTime>, ApiFailure> {
-        let live = match self.calls.read(Lane::Delete, &cached.key).await {
+        let ticket = || Ticket::new(cached.key.namespace.clone(), Lane::Delete);
+        let live = match self.calls.read(ticket(), &cached.key).await {
             Err(failure) if failure.is_not_found() => return Ok(None),
             live => live?,
         };
@@ -52,7 +53,7 @@ impl ExpiredJobs {
         match due(&live) {
             Some(at) if at <= self.clock.wall() => {
                 let body = || delete_body(live.uid.as_str(), Some("Foreground"));
-                match self.calls.jobs(Lane::Delete).delete(&cached.key, body).await {
+                match self.calls.jobs(ticket()).delete(&cached.key, body).await {
                     Ok(()) => {}
                     // The Job is already deleted, and another one may have taken its name.
                     Err(failure) if failure.is_not_found() || failure.is_other_uid() => return Ok(None),

@@ -129,7 +129,8 @@ impl BatchJobs {
                     self.shared.reporter.report_unsupported(&job, &BatchJobSpec::unsupported_fields(text.as_bytes()));
                     Ok(Arc::new(job))
                 };
-                Answer::Job(api.write_status(base, status).await.and_then(|received| received.decode(decode)))
+                let written = api.write_status(api.ticket(call, None), base, status).await;
+                Answer::Job(written.and_then(|received| received.decode(decode)))
             }
             _ => api.perform(call, Some(stands)).await,
         }

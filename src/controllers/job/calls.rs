@@ -10,9 +10,9 @@ use crate::api::{
     job_status_patch, pod_body, query_text, release_patch, untrack_patch,
 };
 use crate::cache::CachedPod;
-use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, due};
+use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, Ticket};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
-use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Flavor, LabelSelector, ObjectKey, WallTime};
+use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Class, Flavor, LabelSelector, Needed, ObjectKey, WallTime};
 
 /// The create of a Job that must start within this time goes ahead of those of Pods.
 const NEAR_DEADLINE: TimeDelta = TimeDelta::minutes(1);
@@ -22,65 +22,78 @@ const NEAR_DEADLINE: TimeDelta = TimeDelta::minutes(1);
 pub(in crate::controllers) struct Calls {
     api: ApiClient,
     /// When the next run of the Job's CronJob is due. From then on, that run waits for these requests.
-    needed_at: Option<WallTime>,
-    /// The position of a Pod's create among the creates of its namespace. See [`crate::cluster::Urgency::due`].
-    pods_due: WallTime,
+    needed: Needed,
+    /// The position of a Pod's create among the creates of its namespace.
+    pod_class: Class,
 }
 
 impl Calls {
     pub(in crate::controllers) fn new(api: ApiClient) -> Self {
-        Self { api, needed_at: None, pods_due: due::PODS }
+        Self { api, needed: Needed::WithinAMinute, pod_class: Class::Pod }
     }
 
     pub(super) fn needed_at(&self, needed_at: Option<WallTime>) -> Self {
-        Self { needed_at, ..self.clone() }
+        Self { needed: Needed::before(needed_at), ..self.clone() }
     }
 
     /// For Pods that have waited for their turn. They go ahead of the Jobs whose deadline is not near, so that the
     /// scheduler works from the first second of a burst. Only few have a turn at a time, so they cannot keep Jobs out.
     pub(super) fn with_turn_at(self, now: WallTime) -> Self {
-        Self { pods_due: now + NEAR_DEADLINE, ..self }
+        Self { pod_class: Class::Start(now + NEAR_DEADLINE), ..self }
     }
 
-    pub(in crate::controllers) fn jobs(&self, lane: Lane) -> Objects<'_> {
-        self.objects(ResourceKind::Jobs(Flavor::Kubernetes), lane)
+    pub(in crate::controllers) fn jobs<'a>(&'a self, ticket: Ticket<'a>) -> Objects<'a> {
+        self.api.objects(ResourceKind::Jobs(Flavor::Kubernetes), ticket)
     }
 
-    fn pods(&self, lane: Lane) -> Objects<'_> {
-        self.objects(ResourceKind::Pods, lane)
-    }
-
-    fn objects(&self, resource: ResourceKind, lane: Lane) -> Objects<'_> {
-        let due = (lane == Lane::Create).then_some(self.pods_due);
-        self.api.objects(resource, lane).due(due).needed_at(self.needed_at)
+    fn pods<'a>(&'a self, ticket: Ticket<'a>) -> Objects<'a> {
+        self.api.objects(ResourceKind::Pods, ticket)
     }
 
     pub(super) fn is_stopping(&self) -> bool {
         self.api.is_stopping()
     }
 
-    /// Sends one call. Reads use the lane of creates, because the creation of Pods waits for them.
+    /// Describes how a call waits. Reads use the lane of creates, because the creation of Pods waits for them.
     ///
     /// `check` is asked before a Pod is created, and before a surplus Pod loses its finalizer, which commits to its
     /// deletion. Every other deletion follows from an outcome of the Job that is final.
+    pub(super) fn ticket<'a>(&self, call: &Call, check: Option<Check<'a>>) -> Ticket<'a> {
+        let (namespace, lane, check) = match call {
+            Call::GetJob { key } => (&key.namespace, Lane::Create, None),
+            Call::ListPods { namespace, .. } => (namespace, Lane::Create, None),
+            Call::CreatePod { job, .. } => (&job.key.namespace, Lane::Create, check),
+            Call::PatchPod { key, patch: PodPatch::Untrack { version: Some(_), .. } } => {
+                (&key.namespace, Lane::Status, check)
+            }
+            Call::PatchPod { key, .. } => (&key.namespace, Lane::Status, None),
+            Call::DeletePod { key, .. } => (&key.namespace, Lane::Delete, None),
+            Call::PatchStatus { base, .. } => (&base.key.namespace, Lane::Status, None),
+        };
+        let class = if lane == Lane::Create { self.pod_class } else { Class::Other };
+        Ticket { class, needed: self.needed, check, ..Ticket::new(namespace.clone(), lane) }
+    }
+
+    /// Sends one call.
     pub(super) async fn perform(&self, call: &Call, check: Option<Check<'_>>) -> Answer {
+        let ticket = move || self.ticket(call, check);
         match call {
-            Call::GetJob { key } => Answer::Job(self.read(Lane::Create, key).await),
-            Call::ListPods { namespace, selector } => Answer::Pods(self.list_pods(namespace, selector).await),
+            Call::GetJob { key } => Answer::Job(self.read(ticket(), key).await),
+            // Boxed, because it is rare and would enlarge the future of every call.
+            Call::ListPods { namespace, selector } => {
+                Answer::Pods(Box::pin(self.list_pods(ticket(), namespace, selector)).await)
+            }
             Call::CreatePod { job, additions } => {
-                let pods = self.pods(Lane::Create).checked_by(check);
-                pod(pods.create(&job.key.namespace, || new_pod(job, additions)).await)
+                pod(self.pods(ticket()).create(&job.key.namespace, || new_pod(job, additions)).await)
             }
             Call::PatchPod { key, patch } => {
-                let is_surplus = matches!(patch, PodPatch::Untrack { version: Some(_), .. });
-                let pods = self.pods(Lane::Status).checked_by(check.filter(|_| is_surplus));
-                pod(pods.patch(key, Patch::Strategic, || pod_patch(patch)).await)
+                pod(self.pods(ticket()).patch(key, Patch::Strategic, || pod_patch(patch)).await)
             }
-            Call::DeletePod { key, uid } => Answer::Deleted(
-                self.pods(Lane::Delete).delete(key, || delete_body(uid.as_str(), Some("Background"))).await,
-            ),
+            Call::DeletePod { key, uid } => {
+                Answer::Deleted(self.pods(ticket()).delete(key, || delete_body(uid.as_str(), Some("Background"))).await)
+            }
             Call::PatchStatus { base, status } => {
-                let written = self.write_status(base, || &**status).await;
+                let written = self.write_status(ticket(), base, || &**status).await;
                 Answer::Job(written.and_then(|received| received.decode(decode_batch_job)).map(Arc::new))
             }
         }
@@ -90,28 +103,39 @@ impl Calls {
     /// is up to date.
     pub(super) async fn write_status<S: Borrow<BatchJobStatus>>(
         &self,
+        ticket: Ticket<'_>,
         base: &BatchJob,
         status: impl FnOnce() -> S,
     ) -> Result<Received, ApiFailure> {
         let body = || job_status_patch(&base.status, status().borrow(), &base.resource_version);
-        self.jobs(Lane::Status).patch(&base.key, Patch::Status, body).await
+        self.jobs(ticket).patch(&base.key, Patch::Status, body).await
     }
 
-    pub(in crate::controllers) async fn read(&self, lane: Lane, key: &ObjectKey) -> Result<Arc<BatchJob>, ApiFailure> {
-        self.jobs(lane).get(key).await?.decode(decode_batch_job).map(Arc::new)
+    pub(in crate::controllers) async fn read(
+        &self,
+        ticket: Ticket<'_>,
+        key: &ObjectKey,
+    ) -> Result<Arc<BatchJob>, ApiFailure> {
+        self.jobs(ticket).get(key).await?.decode(decode_batch_job).map(Arc::new)
     }
 
-    async fn list_pods(&self, namespace: &str, selector: &LabelSelector) -> Result<PodList, ApiFailure> {
+    async fn list_pods(
+        &self,
+        ticket: Ticket<'_>,
+        namespace: &str,
+        selector: &LabelSelector,
+    ) -> Result<PodList, ApiFailure> {
         let mut pods = Vec::new();
         let visit = |text: &str| decode_pod(text).map(|pod| pods.push(Arc::new(pod)));
-        let resource_version = self.pods(Lane::Create).list(Some(namespace), &query_text(selector), visit).await?;
+        let resource_version = self.pods(ticket).list(Some(namespace), &query_text(selector), visit).await?;
         Ok(PodList { resource_version, pods })
     }
 
     /// Deletes `pod` unless it has changed, as it does when it is orphaned or gets another owner.
     pub(super) async fn delete_if_unchanged(&self, pod: &CachedPod) -> Result<(), ApiFailure> {
         let body = || delete_unchanged_body(pod.uid(), pod.resource_version());
-        match self.pods(Lane::Delete).delete(pod.key(), body).await {
+        let ticket = Ticket::new(pod.key().namespace.clone(), Lane::Delete);
+        match self.pods(ticket).delete(pod.key(), body).await {
             Err(failure) if !failure.is_not_found() && !failure.is_conflict() => Err(failure),
             _ => Ok(()),
         }

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use super::actor::retry_of;
 use super::leftovers::COLLECTED_WITHIN;
 use super::shared::Shared;
-use crate::cluster::Lane;
+use crate::cluster::{Lane, Ticket};
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::jobs::{
@@ -109,7 +109,8 @@ impl Orphans {
                 jobs::Orphan::Unless { job, uid } => match checked.get(&uid) {
                     Some(known) => *known,
                     None => {
-                        let live = self.shared.calls.read(Lane::Status, &job).await;
+                        let ticket = Ticket::new(job.namespace.clone(), Lane::Status);
+                        let live = self.shared.calls.read(ticket, &job).await;
                         let is_gone = is_gone(&uid, Answer::Job(live))?;
                         if is_gone {
                             self.deleted_jobs.insert(uid.clone());

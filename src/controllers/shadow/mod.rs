@@ -141,7 +141,7 @@ impl Shadow {
                 ..engine::Options::new(shared.clock.clone())
             };
             let settings = Settings { flavor, local_zone: options.local_zone };
-            let calls = Calls::new(api.clone(), shared.clock.clone(), flavor, ManagedBy::default());
+            let calls = Calls::new(api.clone(), flavor, ManagedBy::default());
             let comparator = Comparator { controller: registration.name, tally: tally.clone(), open: open.clone() };
             Some(Controller::new(settings, calls, comparator, engine_options, caches))
         };

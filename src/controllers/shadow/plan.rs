@@ -15,13 +15,13 @@ use super::Jobs;
 use super::view::{CronJobView, ViewJobCache};
 use crate::api::wire;
 use crate::controllers::calendars::Calendars;
-use crate::controllers::cronjob::{Calls, Terms};
+use crate::controllers::cronjob::Calls;
 use crate::model::{
     ApiFailure, CronJob, CronJobStatus, Cutoff, Job, NewJob, ObjectKey, ObjectReference, OwnerReference, Policy,
     RunResult, WallTime,
 };
 use crate::reconcile::{
-    Context, CronJobValidity, JobCache, Memory, PORTION, Reconcile, ReconcileReport, ReconcileRequest,
+    Context, CronJobValidity, JobCache, Memory, PORTION, Priority, Reconcile, ReconcileReport, ReconcileRequest,
     ReconcileResponse, Settings,
 };
 use crate::telemetry::InvalidReason;
@@ -229,7 +229,7 @@ impl Planner {
             (Some(response), _) => response,
             (None, ReadFrom::View) => response_from_view(request, job_cache),
             (None, ReadFrom::ApiServer) => {
-                let response = self.calls.perform(&Terms::default(), request).await;
+                let response = self.calls.perform(request, &Priority::default(), None).await;
                 if is_definite(&response) { response } else { response_from_view(request, job_cache) }
             }
         };

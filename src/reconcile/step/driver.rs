@@ -215,11 +215,6 @@ impl Reconcile<'_> {
         self.purpose().map_or_else(Priority::default, |purpose| self.state.priority(purpose, || self.pending_run()))
     }
 
-    /// Whether the request deletes a Job that the next create replaces.
-    pub(crate) fn precedes_create(&self) -> bool {
-        matches!(self.purpose(), Some(Purpose::DeleteReplaced(..)))
-    }
-
     /// Whether the decision behind the request still stands.
     pub(crate) fn stands(&self, present: &Present) -> bool {
         self.purpose().is_none_or(|purpose| self.state.stands(purpose, present))

@@ -3,9 +3,9 @@
 use super::backlog::{LASTING_OVERLOAD, shifted};
 use super::phase::{Purpose, Starting};
 use super::{ReconcileState, TOLERATED_DELAY, observed};
-use crate::model::{Role, WallTime};
+use crate::model::{Class, Needed, Role, WallTime};
 use crate::plan::RunId;
-use crate::reconcile::request::{Expiry, Priority, Protection, Rank};
+use crate::reconcile::request::{Expiry, Priority, Protection};
 
 impl ReconcileState<'_> {
     /// The priority of a request. `pending_run` is the scheduled time for which a Job may still be created.
@@ -14,14 +14,13 @@ impl ReconcileState<'_> {
             Purpose::Create(starting) => {
                 Priority { send_by: self.deadline_of_create(starting), ..self.for_start_of(starting) }
             }
-            Purpose::ReadReplaced(starting)
-            | Purpose::DeleteReplaced(starting, _)
-            | Purpose::ReadExisting(starting) => self.for_start_of(starting),
+            Purpose::DeleteReplaced(starting, _) => Priority { precedes_create: true, ..self.for_start_of(starting) },
+            Purpose::ReadReplaced(starting) | Purpose::ReadExisting(starting) => self.for_start_of(starting),
             Purpose::Confirm(run) => self.for_start_of(Starting::new(run)),
             // Until this is written, a crash or another controller could repeat the run.
-            Purpose::RecordLost => Priority::at_once(Rank::First),
+            Purpose::RecordLost => Priority::at_once(Class::First),
             Purpose::WriteStatus if self.protection == Protection::RecordAtOnce && self.records_start() => {
-                Priority::at_once(Rank::First)
+                Priority::at_once(Class::First)
             }
             Purpose::WriteStatus => {
                 let expiry = self.status_write_expiry().map(Expiry::At);
@@ -44,15 +43,15 @@ impl ReconcileState<'_> {
 
     /// The earliest deadline goes first. A run with a late deadline or none is treated as if it had one of
     /// [`LASTING_OVERLOAD`], so that it is not overtaken for ever.
-    fn rank_of(&self, run: &RunId) -> Rank {
+    fn class_of(&self, run: &RunId) -> Class {
         let due = if let RunId::Scheduled(at) = run { self.start_time(*at) } else { self.now };
         let latest = shifted(due, LASTING_OVERLOAD);
-        Rank::Run(self.deadline_of_create(Starting::new(run)).map_or(latest, |deadline| deadline.min(latest)))
+        Class::Start(self.deadline_of_create(Starting::new(run)).map_or(latest, |deadline| deadline.min(latest)))
     }
 
     fn for_start_of(&self, starting: Starting<'_>) -> Priority {
         let has_had_its_turn = self.keeps_place || starting.has_replaced;
-        Priority::at_once(if has_had_its_turn { Rank::First } else { self.rank_of(starting.run) })
+        Priority::at_once(if has_had_its_turn { Class::First } else { self.class_of(starting.run) })
     }
 
     /// For a request without which the reconcile cannot decide. It is needed when the next run is.
@@ -61,15 +60,16 @@ impl ReconcileState<'_> {
         if let Some(run) = due_run.as_ref().or(self.requested.first()) {
             return self.for_start_of(Starting::new(run));
         }
-        let needed_at = self.first_due();
-        Priority { needed_at, rank: needed_at.map_or(Rank::Upkeep, Rank::Run), ..Priority::default() }
+        let next_run = self.first_due();
+        Priority { needed: Needed::before(next_run), class: next_run.map(Class::Start), ..Priority::default() }
     }
 
     /// For a write that can wait for the next run, unless one has already been put off. `relieves_built_in` means that
     /// the built-in controller would otherwise send it, within the rate limit that its own CronJobs share.
     fn for_upkeep(&self, relieves_built_in: bool) -> Priority {
         let is_needed_now = relieves_built_in || self.memory.behind_since_s.is_some();
-        Priority { needed_at: if is_needed_now { Priority::AT_ONCE } else { self.first_due() }, ..Priority::default() }
+        let needed = if is_needed_now { Needed::Now } else { Needed::before(self.first_due()) };
+        Priority { needed, ..Priority::default() }
     }
 
     fn for_old_job(&self, pending_run: Option<WallTime>, is_last: bool) -> Priority {
@@ -77,7 +77,7 @@ impl ReconcileState<'_> {
             let expiry = self.first_due().map(|due| Expiry::At(self.not_at_once(due)));
             return Priority { expiry, ..self.for_upkeep(self.is_beside_built_in() && is_last) };
         };
-        let priority = Priority::at_once(self.rank_of(&RunId::Scheduled(at)));
+        let priority = Priority::at_once(self.class_of(&RunId::Scheduled(at)));
         if self.is_far_behind() {
             Priority { send_by: Some(self.end_of_deletion_wait(at)), ..priority }
         } else {
