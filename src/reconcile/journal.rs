@@ -23,6 +23,20 @@ const RETRY_INCIDENT_AFTER: TimeDelta = TimeDelta::minutes(1);
 /// Another client that overwrites the annotation this soon, this many times in a row, is assumed to do so always.
 const OVERWRITTEN_WITHIN: TimeDelta = TimeDelta::minutes(1);
 const MOST_OVERWRITES: u8 = 3;
+/// A fight with such a client is over once the annotation has been intact for this long.
+const FIGHT_OVER_AFTER: TimeDelta = TimeDelta::minutes(10);
+
+/// Why the annotation is not written for a while.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WritePause {
+    /// A write failed transiently. Only for this reason do status writes still carry the annotation.
+    Failed,
+    /// Another client keeps overwriting it. That may be a few deployments in a row, so the pause starts short and
+    /// doubles.
+    Contested,
+    /// The API server rejects it, or an operator does not tolerate it.
+    Rejected,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Journal {
@@ -32,10 +46,8 @@ pub(super) struct Journal {
     stored: Option<Arc<History>>,
     /// The working copy has a change that is worth a request of its own.
     dirty: bool,
-    /// The API server rejected the annotation, so status writes leave it out until the retry.
-    rejected: bool,
-    /// When the last write failed, until it is time to retry.
-    failed_at: Option<WallTime>,
+    /// Why and since when writes are paused, until it is time to retry.
+    pause: Option<(WritePause, WallTime)>,
     /// Since when the annotation has held only what this actor wrote.
     intact_since: Option<WallTime>,
     /// How often in a row another client has overwritten it within [`OVERWRITTEN_WITHIN`].
@@ -60,8 +72,9 @@ impl Journal {
         self.working.is_none()
     }
 
+    /// Whether even status writes leave the annotation out.
     pub(super) fn is_rejected(&self) -> bool {
-        self.rejected
+        matches!(self.pause, Some((WritePause::Contested | WritePause::Rejected, _)))
     }
 
     /// Drops the progress of the oldest finished run request (a manual run or backfill) whose annotation was removed,
@@ -78,8 +91,14 @@ impl Journal {
     pub(super) fn is_contested(&mut self, current: &StoredHistory, now: WallTime) -> bool {
         let is_intact = matches!(current, StoredHistory::Valid(current) if self.stored.as_ref() == Some(current));
         let Some(since) = self.intact_since.take_if(|_| !is_intact) else { return false };
-        let is_soon = now.signed_duration_since(since) < OVERWRITTEN_WITHIN;
-        self.overwrites = if is_soon { self.overwrites.saturating_add(1) } else { 0 };
+        let intact_for = now.signed_duration_since(since);
+        if intact_for >= OVERWRITTEN_WITHIN {
+            if self.overwrites < MOST_OVERWRITES || intact_for >= FIGHT_OVER_AFTER {
+                self.overwrites = 0;
+            }
+            return false;
+        }
+        self.overwrites = self.overwrites.saturating_add(1);
         self.overwrites >= MOST_OVERWRITES
     }
 
@@ -217,8 +236,8 @@ impl Journal {
         if let Some(days) = self.history().log.days.until(Day(Day::of(now).0 + 1)) {
             self.edit_lazily().log.days = days;
         }
-        if self.failed_at.is_some_and(|at| (now - at).abs() >= self.retry_delay()) {
-            (self.failed_at, self.rejected) = (None, false);
+        if self.pause.is_some_and(|(_, at)| (now - at).abs() >= self.retry_delay()) {
+            self.pause = None;
         }
     }
 
@@ -235,7 +254,7 @@ impl Journal {
         observed_schedule: Option<u32>,
         fit: impl Fn(&mut History),
     ) -> Option<Arc<History>> {
-        if self.rejected {
+        if self.is_rejected() {
             return None;
         }
         let history = self.edit_lazily();
@@ -253,18 +272,27 @@ impl Journal {
     }
 
     pub(super) fn needs_write(&self) -> bool {
-        self.dirty && self.failed_at.is_none()
+        self.dirty && self.pause.is_none()
     }
 
     pub(super) fn retry_at(&self) -> Option<WallTime> {
-        self.failed_at.filter(|_| self.dirty)?.checked_add_signed(self.retry_delay())
+        let (_, since) = self.pause.filter(|_| self.dirty)?;
+        since.checked_add_signed(self.retry_delay())
     }
 
-    fn retry_delay(&self) -> TimeDelta {
-        match self.stored.as_deref().unwrap_or(History::empty()) {
-            _ if !self.rejected => RETRY_AFTER,
-            stored if stored.reports.incident == self.history().reports.incident => RETRY_REJECTED_AFTER,
-            _ => RETRY_INCIDENT_AFTER,
+    /// The length of the current pause.
+    pub(super) fn retry_delay(&self) -> TimeDelta {
+        let stored = self.stored.as_deref().unwrap_or(History::empty());
+        let is_incident_stored = stored.reports.incident == self.history().reports.incident;
+        let longest = if is_incident_stored { RETRY_REJECTED_AFTER } else { RETRY_INCIDENT_AFTER };
+        match self.pause {
+            None => TimeDelta::zero(),
+            Some((WritePause::Failed, _)) => RETRY_AFTER,
+            Some((WritePause::Contested, _)) => {
+                let doublings = self.overwrites.saturating_sub(MOST_OVERWRITES);
+                longest.min(RETRY_AFTER * 2_i32.saturating_pow(doublings.into()))
+            }
+            Some((WritePause::Rejected, _)) => longest,
         }
     }
 
@@ -283,7 +311,7 @@ impl Journal {
         is_stored
     }
 
-    pub(super) fn on_write_failed(&mut self, rejected: bool, now: WallTime) {
-        (self.rejected, self.failed_at) = (rejected, Some(now));
+    pub(super) fn pause_writes(&mut self, pause: WritePause, now: WallTime) {
+        self.pause = Some((pause, now));
     }
 }

@@ -3,12 +3,18 @@
 
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use super::phase::{Flow, Next, Phase, Purpose};
 use super::{ReconcileState, cronjob_of};
 use crate::model::{ApiFailure, HISTORY_ANNOTATION, History, Role, StoredHistory};
 use crate::plan::{CronJobObject, fingerprint};
 use crate::reconcile::call::{Retry, StepError};
+use crate::reconcile::journal::WritePause;
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
+
+/// A shorter pause of the history is not worth a Warning: a few deployments in a row cause one.
+const SHORTEST_REPORTED_PAUSE: TimeDelta = TimeDelta::minutes(1);
 
 /// The last phase, in the state of its next request.
 pub(super) enum Write {
@@ -146,7 +152,7 @@ impl ReconcileState<'_> {
             // run.
             Err(failure) => {
                 self.on_patch_failed(&failure);
-                self.memory.runs.journal.on_write_failed(false, self.time);
+                self.memory.runs.journal.pause_writes(WritePause::Failed, self.time);
             }
         }
     }
@@ -200,8 +206,23 @@ impl ReconcileState<'_> {
         }
     }
 
-    pub(super) fn on_history_rejected(&mut self, error: &str) {
-        self.memory.runs.journal.on_write_failed(true, self.time);
+    /// Pauses the writes of a history that another client keeps overwriting. Some operators delete Jobs each time that
+    /// they repair a CronJob, so only one that we run and that has no owner is tried again soon.
+    pub(super) fn on_history_contested(&mut self) {
+        let may_retry_soon = self.role() == Role::Runs && !self.base.has_owner;
+        let pause = if may_retry_soon { WritePause::Contested } else { WritePause::Rejected };
+        self.memory.runs.journal.pause_writes(pause, self.time);
+        if self.memory.runs.journal.retry_delay() >= SHORTEST_REPORTED_PAUSE {
+            self.warn_not_stored("another client, such as an operator, keeps removing or replacing it");
+        }
+    }
+
+    fn on_history_rejected(&mut self, error: &str) {
+        self.memory.runs.journal.pause_writes(WritePause::Rejected, self.time);
+        self.warn_not_stored(error);
+    }
+
+    fn warn_not_stored(&mut self, error: &str) {
         let message =
             format!("Cannot store the annotation {HISTORY_ANNOTATION}; scheduled runs are not affected: {error}");
         self.warn("HistoryNotStored", message, None);

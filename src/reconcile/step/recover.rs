@@ -168,7 +168,7 @@ impl ReconcileState<'_> {
     pub(super) fn load_base(&mut self) {
         let base = self.base.clone();
         if self.memory.runs.journal.is_contested(&base.history, self.now) {
-            self.on_history_rejected("another client, such as an operator, keeps removing or replacing it");
+            self.on_history_contested();
         }
         if self.memory.schedule.is_new()
             && self.role() == Role::Observes

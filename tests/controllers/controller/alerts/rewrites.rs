@@ -12,13 +12,32 @@ impl Scene {
     async fn replace(&self, time: &str, history: Option<&Value>) {
         self.until(time).await;
         let mut object = self.object();
-        object["metadata"]["annotations"].as_object_mut().unwrap().remove(HISTORY);
+        if let Some(annotations) = object["metadata"]["annotations"].as_object_mut() {
+            annotations.remove(HISTORY);
+        }
         if let Some(history) = history {
             object["metadata"]["annotations"][HISTORY] = history.to_string().into();
         }
         let path = format!("/apis/{}/namespaces/default/cronjobs/c", self.api.cronjobs().api_version());
         self.world.request(Method::PUT, &path, &object).await.unwrap();
         self.world.pass(Duration::from_secs(2)).await;
+    }
+
+    /// Erases the history `count` times, each as soon as it is back. Returns for how many seconds it was gone each time.
+    async fn fight(&self, count: usize) -> Vec<u32> {
+        let mut pauses_s = Vec::new();
+        for _ in 0..count {
+            let erase = json!({"metadata": {"annotations": {HISTORY: null}}});
+            self.world.patch(self.api.cronjobs(), "default", "c", &erase).await;
+            self.world.pass(Duration::from_millis(500)).await;
+            let mut pause_s = 0;
+            while self.api.history(&self.world).is_null() && pause_s < 1000 {
+                self.world.pass(Duration::from_secs(1)).await;
+                pause_s += 1;
+            }
+            pauses_s.push(pause_s);
+        }
+        pauses_s
     }
 
     async fn delete_jobs(&self, time: &str) {
@@ -191,6 +210,48 @@ async fn a_backfill_that_vanishes_with_the_history_is_reported_and_a_cancelled_o
         BATCH.annotate(&scene.world, json!({"cronjob-controller.dev/history": null})).await;
         scene.until("08:20:00").await;
         assert_eq!((scene.world.created("batch"), scene.world.times_said("c", "RequestErased")), (2, warnings));
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn four_deployments_in_forty_seconds_block_neither_a_trigger_nor_a_dependent() {
+    let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
+    scene.add_dependent().await;
+    for time in ["08:00:12", "08:00:22", "08:00:32", "08:00:42"] {
+        scene.replace(time, None).await;
+    }
+    scene.delete_jobs("08:01:00").await;
+    scene.trigger("08:01:15", "once").await;
+    scene.until("08:02:02").await;
+    for name in ["c", "report"] {
+        assert_eq!(scene.world.job_names(BATCH.jobs(), name).await.len(), 1, "{name}");
+    }
+    assert_eq!(scene.world.times_said("c", "HistoryNotStored"), 0);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_pause_in_a_fight_for_the_history_doubles_until_it_has_been_intact_for_ten_minutes() {
+    let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
+    scene.until("08:00:30").await;
+    assert_eq!(scene.fight(10).await, [0, 0, 5, 10, 20, 40, 80, 160, 320, 600]);
+    assert_eq!(scene.world.times_said("c", "HistoryNotStored"), 4);
+    scene.world.pass(Duration::from_secs(120)).await;
+    assert_eq!(scene.fight(2).await, [0, 600]);
+    scene.world.pass(Duration::from_secs(600)).await;
+    assert_eq!(scene.fight(4).await, [0, 0, 0, 5]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fight_for_the_history_of_an_owned_or_observed_cronjob_pauses_for_ten_minutes_at_once() {
+    let cronjob = BATCH.cronjob(DAILY, "5s", json!({}));
+    for (mode, cronjob) in [(Mode::Adopted, owned(cronjob.clone())), (Mode::Observed, cronjob)] {
+        let scene = Scene::new(mode, BATCH, cronjob).await;
+        scene.until("08:00:30").await;
+        let pauses_s = scene.fight(4).await;
+        assert_eq!(pauses_s.iter().find(|pause_s| **pause_s > 0), Some(&600), "{pauses_s:?}");
         scene.end().await;
     }
 }

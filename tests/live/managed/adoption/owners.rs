@@ -130,9 +130,7 @@ fn what_flux_would_undo_or_leave_is_named(plane: &ControlPlane) {
 async fn clients_without_server_side_apply_are_named(plane: &ControlPlane) {
     let mut object = task("complete");
     object["spec"]["startingDeadlineSeconds"] = 300.into();
-    let mut owned = object.clone();
-    owned["metadata"]["ownerReferences"] =
-        json!([{"apiVersion": "example.com/v1", "kind": "Backup", "name": "db", "uid": "1", "controller": true}]);
+    let owned = with_owner(object.clone());
     for (command, object, expected) in [
         ("create", &owned, "its owner Backup/db may restore spec.startingDeadlineSeconds"),
         ("create --field-manager=helm", &object, "the next helm upgrade or rollback returns the CronJob"),
@@ -153,8 +151,14 @@ async fn clients_without_server_side_apply_are_named(plane: &ControlPlane) {
     assert_has(&plane.command(1, "doctor"), "No controller starts the runs");
 }
 
+fn with_owner(mut cronjob: serde_json::Value) -> serde_json::Value {
+    cronjob["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "example.com/v1", "kind": "Backup", "name": "db", "uid": "1", "controller": true}]);
+    cronjob
+}
+
 async fn the_controller_backs_off_from_an_operator(plane: &ControlPlane) {
-    plane.create_in("operator", &adopted(task("complete")));
+    plane.create_in("operator", &with_owner(adopted(task("complete"))));
     plane.cron(0, "trigger task -n operator --wait");
     let mut resets = 0;
     let reset_until_warned = || {
