@@ -81,6 +81,11 @@ pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)])
             .map(|text| decode_history(text, &cronjob.uid))
             .unwrap_or_default(),
         job_ttl_s: job_spec.ttl_seconds_after_finished.and_then(|ttl_s| ttl_s.try_into().ok()),
+        replace_grace_s: if cronjob.spec.policy == Policy::Replace {
+            grace_period_s(&cronjob.spec.template)
+        } else {
+            0
+        },
         short_names: needs_short_names(&cronjob.key.name, job_spec.pod_suffix_len()),
         metrics: metadata.label(METRICS_LABEL).and_then(|value| value.parse().ok()),
         observed: metadata.label(OBSERVED_LABEL).and_then(|value| value.parse().ok()),
@@ -111,6 +116,30 @@ fn has_kueue_label(template: &JobTemplate) -> bool {
         value.is_some_and(|value| value.pointer(path).is_some_and(|labels| labels[KUEUE_QUEUE_LABEL].is_string()))
     };
     has_label(&template.labels_json, "") || has_label(&template.spec_json, "/template/metadata/labels")
+}
+
+/// The longest `terminationGracePeriodSeconds` of the Pods of `template`. A Volcano Job has one for each task.
+fn grace_period_s(template: &JobTemplate) -> u32 {
+    const DEFAULT_S: u32 = 30;
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct JobOrTask {
+        template: PodTemplate,
+        tasks: Vec<JobOrTask>,
+    }
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct PodTemplate {
+        spec: PodSpec,
+    }
+    #[derive(Default, Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct PodSpec {
+        termination_grace_period_seconds: Option<u32>,
+    }
+    let job: JobOrTask = serde_json::from_str(template.spec_json.as_deref().unwrap_or("{}")).unwrap_or_default();
+    let period_s = |part: &JobOrTask| part.template.spec.termination_grace_period_seconds.unwrap_or(DEFAULT_S);
+    job.tasks.iter().map(period_s).max().unwrap_or_else(|| period_s(&job))
 }
 
 /// The fields of `spec.jobTemplate.spec` that the CronJob controller needs. `tasks` exists only in Volcano's API.

@@ -51,6 +51,8 @@ struct Record<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     queued: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    replacing: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     last_success: Option<Time>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     last_failure: Option<Entry<'a>>,
@@ -267,6 +269,7 @@ pub(super) fn encode_history(history: &History, uid: &Uid) -> String {
         last_failure: history.log.last_failure.as_ref().map(|run| Entry::of_finished(run, &causes)),
         last_miss: history.log.last_miss.clone().map(|runs| Entry::of(&RunRecord::Skipped(*runs), &causes)),
         queued: history.scheduling.queued.map(Time),
+        replacing: history.scheduling.replacing.map(Time),
         last_success: history.log.dropped_success.map(Time),
         trimmed: history.log.trimmed_through.map(Time),
         trimmed_end: history.log.trimmed_ends.scheduled.map(Time),
@@ -353,6 +356,7 @@ impl Record<'_> {
                     .map(|WireError { at, message }| Box::new(CreateError { at: at.0, message })),
                 requests: self.requests.into_iter().map(WireProgress::into_model).collect(),
                 queued: self.queued.map(|time| time.0),
+                replacing: self.replacing.map(|time| time.0),
                 consecutive_failures: self.failures.unwrap_or(0),
                 blocked: self.blocked.and_then(|entry| Some(Blocked { since: entry.at?.0, cause: entry.cause()? })),
                 next: self.next.map(|time| time.0),

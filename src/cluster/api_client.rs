@@ -39,6 +39,7 @@ use super::window::{Permit, Window};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Class, Needed};
 use crate::util::bucket::Bucket;
+use crate::util::lock;
 
 /// The delay before the first retry if the response has no `Retry-After`. It doubles with each retry.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
@@ -153,7 +154,7 @@ impl ApiClient {
 
     /// Like [`Self::send`], for a request that `ticket` describes.
     pub(crate) async fn submit(&self, ticket: &Ticket<'_>, request: ApiRequest) -> Result<Bytes, ApiFailure> {
-        let sending = self.queue(ticket, request.is_write()).await?.send(request);
+        let sending = self.queue(ticket, request.is_write(), None).await?.send(request);
         sending.await
     }
 
@@ -163,7 +164,7 @@ impl ApiClient {
     /// # Errors
     /// While the write gate is closed, a write fails as [withheld](ApiFailure::withheld).
     pub async fn turn<'a>(&'a self, urgency: &'a Urgency, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
-        self.queue(&urgency.clone().into(), is_write).await
+        self.queue(&urgency.clone().into(), is_write, None).await
     }
 
     /// The underlying client, for reads that must not delay other requests. They bypass the lanes and the rate limit,
@@ -173,15 +174,22 @@ impl ApiClient {
     }
 
     /// Like [`Self::turn`], for a request that `ticket` describes.
-    pub(super) async fn queue<'a>(&'a self, ticket: &Ticket<'a>, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
+    pub(super) async fn queue<'a>(
+        &'a self,
+        ticket: &Ticket<'a>,
+        is_write: bool,
+        handover: Option<&'a Handover>,
+    ) -> Result<Turn<'a>, ApiFailure> {
         let client = &*self.inner;
         // The gate is checked before queueing too, so that a write that cannot be sent does not occupy a slot.
         client.pass_gate(is_write)?;
+        let pass = handover.and_then(|handover| handover.take_for(ticket));
         let slot = match client.queue_timeout(ticket) {
+            _ if pass.is_some() => Box::pin(client.pass_lanes(ticket, pass)).await,
             None => client.enter(ticket).await,
             Some(limit) => Box::pin(timeout(limit, client.enter(ticket))).await.map_err(|_| ApiFailure::withdrawn())?,
         };
-        Ok(Turn { client, ticket: ticket.clone(), slot })
+        Ok(Turn { client, ticket: ticket.clone(), handover, slot })
     }
 }
 
@@ -189,6 +197,7 @@ impl ApiClient {
 pub struct Turn<'a> {
     client: &'a Inner,
     ticket: Ticket<'a>,
+    handover: Option<&'a Handover>,
     slot: Admitted,
 }
 
@@ -204,6 +213,18 @@ struct WindowPass {
     _creating: Option<Creating>,
 }
 
+/// Carries a permit of the write window from a write that is [ahead of](WindowUse::AheadOf) another to the next request
+/// of the same reconcile. If that is not the expected write, or there is none, the permit is released.
+#[derive(Default)]
+pub(crate) struct Handover(lock::Mutex<Option<Box<WindowPass>>>);
+
+impl Handover {
+    fn take_for(&self, ticket: &Ticket<'_>) -> Option<Box<WindowPass>> {
+        let pass = self.0.lock().take()?;
+        (ticket.window == Some(WindowUse::Own(pass.permit.kind()))).then_some(pass)
+    }
+}
+
 impl<'a> Turn<'a> {
     /// Sends `request` and returns the response body.
     ///
@@ -211,7 +232,7 @@ impl<'a> Turn<'a> {
     /// The same as [`ApiClient::send`].
     pub fn send(self, request: ApiRequest) -> BoxFuture<'a, Result<Bytes, ApiFailure>> {
         // Boxed, so that the futures of the requests that are still queued stay small.
-        Box::pin(self.client.send_with_retries(self.ticket, request, self.slot))
+        Box::pin(self.client.send_with_retries(self.ticket, self.handover, request, self.slot))
     }
 }
 
@@ -220,11 +241,12 @@ impl Inner {
     async fn send_with_retries(
         &self,
         ticket: Ticket<'_>,
+        handover: Option<&Handover>,
         request: ApiRequest,
         slot: Admitted,
     ) -> Result<Bytes, ApiFailure> {
         let deadline = self.clock.mono() + self.options.deadline;
-        let mut result = self.attempt(&request, &ticket, slot, deadline).await;
+        let mut result = self.attempt(&request, &ticket, handover, slot, deadline).await;
         for attempt in 0..self.options.retries {
             let Err(failure) = &result else { break };
             let Some(wait) = wait_before_retry(&request.method, failure, attempt) else { break };
@@ -234,7 +256,7 @@ impl Inner {
             sleep(wait).await;
             let Ok(slot) = timeout_at(deadline, self.enter(&ticket)).await else { break };
             self.metrics.on_retry(failure.code, &request.method, &self.options.host);
-            result = self.attempt(&request, &ticket, slot, deadline).await;
+            result = self.attempt(&request, &ticket, handover, slot, deadline).await;
         }
         result
     }
@@ -283,6 +305,11 @@ impl Inner {
             Some(window) => Some(Box::pin(self.pass_window(window.kind(), ticket)).await),
             None => None,
         };
+        self.pass_lanes(ticket, permit).await
+    }
+
+    /// Passes the lanes and the rate limit. Cancel safe.
+    async fn pass_lanes(&self, ticket: &Ticket<'_>, permit: Option<Box<WindowPass>>) -> Admitted {
         // Other namespaces may be waiting for a scarce permit, so its holder skips the backlog of its own namespace.
         let is_scarce = permit.as_ref().is_some_and(|pass| pass.permit.is_scarce());
         let first = is_scarce.then(|| ticket.promoted(Class::First));
@@ -306,6 +333,7 @@ impl Inner {
         &self,
         request: &ApiRequest,
         ticket: &Ticket<'_>,
+        handover: Option<&Handover>,
         (slot, permit): Admitted,
         deadline: Instant,
     ) -> Result<Bytes, ApiFailure> {
@@ -322,8 +350,12 @@ impl Inner {
         };
         slot.finish(signal);
         let took = self.clock.mono().saturating_duration_since(begun);
-        if let (Some(pass), Some(WindowUse::Own(_))) = (permit, ticket.window) {
-            pass.permit.finish(code, took);
+        match (permit, ticket.window, handover) {
+            (Some(pass), Some(WindowUse::Own(_)), _) => pass.permit.finish(code, took),
+            (Some(pass), Some(WindowUse::AheadOf(_)), Some(handover)) if matches!(response, Ok(Ok(_))) => {
+                *handover.0.lock() = Some(pass)
+            }
+            _ => {}
         }
         self.metrics.on_attempt(code, &request.method, &self.options.host, took);
         response.unwrap_or_else(|_elapsed| Err(timeout_failure(self.options.deadline))).map(|(_, body)| body)

@@ -28,8 +28,8 @@ mod ticket;
 mod validity;
 mod window;
 
-pub(crate) use api_client::SHORTEST_WAIT;
 pub use api_client::{ApiClient, ApiClientOptions, RateLimit, Turn};
+pub(crate) use api_client::{Handover, SHORTEST_WAIT};
 pub use api_request::ApiRequest;
 pub use events::{EventOptions, EventRecorder, EventTask, event_recorder};
 pub(crate) use exchange::exchange;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http::Method;
 use serde::Deserialize;
 
-use super::{ApiClient, ApiRequest, ReadLimit, Ticket, WindowUse, WriteKind};
+use super::{ApiClient, ApiRequest, Handover, ReadLimit, Ticket, WindowUse, WriteKind};
 use crate::api::{DecodeError, Page, ResourceKind, decode_list_version};
 use crate::model::{ApiFailure, ObjectKey};
 use crate::util::percent;
@@ -24,6 +24,7 @@ pub(crate) struct Objects<'a> {
     resource: ResourceKind,
     ticket: Ticket<'a>,
     read_limit: Option<&'a ReadLimit>,
+    handover: Option<&'a Handover>,
 }
 
 /// The type of a patch: JSON patch, JSON merge patch or strategic merge patch.
@@ -63,7 +64,7 @@ impl Received {
 
 impl ApiClient {
     pub(crate) fn objects<'a>(&'a self, resource: ResourceKind, ticket: Ticket<'a>) -> Objects<'a> {
-        Objects { api: self, resource, ticket, read_limit: None }
+        Objects { api: self, resource, ticket, read_limit: None, handover: None }
     }
 }
 
@@ -71,6 +72,10 @@ impl<'a> Objects<'a> {
     /// Makes a read count against `limit` while it is in flight.
     pub(crate) fn limited_by(self, limit: &'a ReadLimit) -> Self {
         Self { read_limit: Some(limit), ..self }
+    }
+
+    pub(crate) fn with_handover(self, handover: &'a Handover) -> Self {
+        Self { handover: Some(handover), ..self }
     }
 
     pub(crate) fn get(self, key: &'a ObjectKey) -> impl Future<Output = Result<Received, ApiFailure>> {
@@ -139,7 +144,7 @@ impl<'a> Objects<'a> {
         verb: Verb<'_>,
         body: impl FnOnce() -> Result<Vec<u8>, ApiFailure>,
     ) -> impl Future<Output = Result<Received, ApiFailure>> {
-        let Self { api, resource, mut ticket, read_limit } = self;
+        let Self { api, resource, mut ticket, read_limit, handover } = self;
         let is_write = !matches!(verb, Verb::Get(_) | Verb::List(_));
         if ticket.window.is_none() {
             ticket.window = verb.write_kind(resource).map(WindowUse::Own);
@@ -149,7 +154,7 @@ impl<'a> Objects<'a> {
                 let sending = Box::pin(limit.send(api, &ticket, verb.request(resource, Vec::new())?));
                 return verb.check(resource, sending.await?);
             }
-            let sending = api.queue(&ticket, is_write).await?.send(verb.request(resource, body()?)?);
+            let sending = api.queue(&ticket, is_write, handover).await?.send(verb.request(resource, body()?)?);
             verb.check(resource, sending.await?)
         }
     }

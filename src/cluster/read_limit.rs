@@ -47,7 +47,7 @@ impl ReadLimit {
     }
 
     async fn send_in_turn(&self, api: &ApiClient, ticket: &Ticket<'_>, read: ApiRequest) -> Result<Bytes, ApiFailure> {
-        let turn = api.queue(ticket, false).await?;
+        let turn = api.queue(ticket, false, None).await?;
         if let Ok(_permit) = self.in_flight.try_acquire() {
             return turn.send(read).await;
         }

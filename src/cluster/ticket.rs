@@ -15,6 +15,8 @@ pub(crate) struct Ticket<'a> {
     pub(crate) lane: Lane,
     pub(crate) class: Class,
     pub(crate) needed: Needed,
+    /// Its run is lost if it waits for too long, so the write window has more permits for it.
+    pub(crate) has_deadline: bool,
     /// Set for a write that passes admission webhooks. `Objects` derives it from the request, unless it is set already.
     pub(crate) window: Option<WindowUse>,
     /// The request is withdrawn if it is still queued at this time.
@@ -31,6 +33,7 @@ impl Ticket<'_> {
             lane,
             class: Class::Other,
             needed: Needed::WithinAMinute,
+            has_deadline: false,
             window: None,
             send_by: None,
             check: None,
@@ -100,7 +103,8 @@ pub struct Urgency {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WindowUse {
     Own(WriteKind),
-    /// That of the write which follows it. Its own latency says nothing about that kind of write.
+    /// That of the write which follows it, and gets the permit through a `Handover`. Its own
+    /// latency says nothing about that kind of write.
     AheadOf(WriteKind),
 }
 

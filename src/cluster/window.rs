@@ -17,12 +17,14 @@
 //!   other.
 //! - However many probes the writes to Pods hold, the writes to Jobs and CronJobs get one, or [`RESERVED`] for idle
 //!   flows, and the other way round. A webhook on Pods thus holds up no Job.
+//! - A flow that has a run with a starting deadline gets *extra* probes, until the writes to Jobs and CronJobs hold
+//!   [`DEADLINE_PROBES`]. Only busy or slow flows of Pods give up probes for them, and one stays free for idle flows.
 //! - The flows of one namespace can hold all of those. An idle flow of another namespace then gets one more.
 //! - A timeout or a very slow response cancels the credits.
 
 mod credits;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
@@ -42,6 +44,10 @@ use crate::util::lock::Mutex;
 const PROBES: usize = 4;
 /// Additional probes, only for flows that have no request in flight and are not known to be slow.
 const RESERVED: usize = 2;
+/// The built-in CronJob controller has this many workers. With fewer, a slow webhook would cost runs that it starts.
+const DEADLINE_PROBES: usize = 5;
+/// The limit for all probes together.
+const MOST_PROBES: usize = PROBES + 2 * RESERVED;
 /// How far a response may exceed its flow's lowest latency before it is assumed to have been queued.
 const QUEUE_DELAY: Duration = Duration::from_millis(500);
 /// The longest lifetime of a credit.
@@ -103,15 +109,19 @@ struct Flows {
     flows: BTreeMap<Arc<str>, Flow>,
     /// The namespaces that have a waiting write, in the order in which they are served.
     waiting: BTreeMap<Position, Arc<str>>,
+    /// Those of them that have a waiting write with a deadline.
+    with_deadline: BTreeMap<Position, Arc<str>>,
     credits: SharedCredits,
-    /// The number of probes in flight.
+    /// The number of probes in flight, without the extra ones.
     probes: usize,
+    extra_probes: usize,
 }
 
 /// One kind of write in one namespace.
 #[derive(Default)]
 struct Flow {
     waiting: BTreeMap<Rank, oneshot::Sender<Permit>>,
+    with_deadline: BTreeSet<Rank>,
     in_flight: usize,
     credits: Credits,
     lowest_latency: Option<Duration>,
@@ -129,6 +139,7 @@ enum Source {
     Flow,
     Kind,
     Probe,
+    ExtraProbe,
 }
 
 /// Allows one write. Dropping it releases the permit.
@@ -177,7 +188,7 @@ impl Window {
             let Some((kind, namespace, source)) = state.next(kind, namespace, now) else { return };
             let is_scarce = match source {
                 Source::Flow => false,
-                Source::Kind => true,
+                Source::Kind | Source::ExtraProbe => true,
                 Source::Probe => state.probes_in_use(|_| true) >= PROBES,
             };
             let Some((sender, first)) = state.take(kind, &namespace, source, now) else { return };
@@ -203,6 +214,9 @@ impl State {
                 flow.turn = turn;
             }
             flow.waiting.insert(rank, sender);
+            if ticket.has_deadline {
+                flow.with_deadline.insert(rank);
+            }
         });
         rank
     }
@@ -236,8 +250,12 @@ impl State {
         }
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.waiting.first_key_value()?, kind)));
         let next = heads.filter(|((position, _), kind)| self.may_probe(**kind, position)).min();
-        let ((_, namespace), kind) = next.or_else(|| self.next_beside_sole_prober())?;
-        Some((*kind, namespace.clone(), Source::Probe))
+        if let Some(((_, namespace), kind)) = next.or_else(|| self.next_beside_sole_prober()) {
+            return Some((*kind, namespace.clone(), Source::Probe));
+        }
+        let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.with_deadline.first_key_value()?, kind)));
+        let ((_, namespace), kind) = heads.filter(|(_, kind)| self.leaves_reserve(**kind)).min()?;
+        Some((*kind, namespace.clone(), Source::ExtraProbe))
     }
 
     /// If one namespace holds all probes, the first idle flow of any other.
@@ -254,16 +272,35 @@ impl State {
     }
 
     fn may_probe(&self, kind: WriteKind, position: &Position) -> bool {
-        let (shared, guaranteed) = if position.is_idle() { (PROBES + RESERVED, RESERVED) } else { (PROBES, 1) };
-        self.probes_in_use(|_| true) < shared
-            || self.probes_in_use(|other| other.is_for_pods() == kind.is_for_pods()) < guaranteed
+        let (all, alike) = (self.probes_in_use(|_| true), self.probes_like(kind));
+        let extra: usize = self.kinds.values().map(|flows| flows.extra_probes).sum();
+        let regular = all - extra;
+        if position.is_idle() {
+            let is_full = all >= MOST_PROBES || alike >= PROBES + RESERVED;
+            alike < RESERVED || regular < PROBES + RESERVED && !is_full
+        } else if kind.is_for_pods() {
+            alike == 0 || all < PROBES
+        } else {
+            let has_regular_probe = alike == extra || regular < PROBES;
+            alike == 0 || has_regular_probe && self.leaves_reserve(kind)
+        }
+    }
+
+    /// Whether an idle flow can still get a probe after one more for this `kind` of write.
+    fn leaves_reserve(&self, kind: WriteKind) -> bool {
+        self.probes_like(kind) < DEADLINE_PROBES && self.probes_in_use(|_| true) + 1 < MOST_PROBES
+    }
+
+    /// The number of probes in flight for Pods if `kind` is a write to Pods, and otherwise for Jobs and CronJobs.
+    fn probes_like(&self, kind: WriteKind) -> usize {
+        self.probes_in_use(|other| other.is_for_pods() == kind.is_for_pods())
     }
 
     /// The number of probes in flight for the `selected` kinds of write. Requests whose shared credit has expired or
     /// was cancelled count too, because they are just as likely to overload a webhook.
     fn probes_in_use(&self, selected: impl Fn(WriteKind) -> bool) -> usize {
         let kinds = self.kinds.iter().filter(|(kind, _)| selected(**kind));
-        kinds.map(|(_, flows)| flows.probes + flows.credits.earned.overdrawn()).sum()
+        kinds.map(|(_, flows)| flows.probes + flows.extra_probes + flows.credits.earned.overdrawn()).sum()
     }
 
     /// Starts the first waiting write of a flow, and charges it to `source`.
@@ -277,20 +314,23 @@ impl State {
         let turn = self.next_turn(now);
         let flows = self.kinds.get_mut(&kind)?;
         let started = flows.update(namespace, |flow, shared| {
-            let (_, sender) = flow.waiting.pop_first()?;
+            let (&first, _) = flow.waiting.first_key_value()?;
+            let sender = flow.remove(&first)?;
             flow.in_flight += 1;
             flow.turn = turn;
             Some((sender, flow.lowest_latency.is_none().then(|| shared.on_sent(now, turn.sequence))))
         })?;
         *flows.counter(source, namespace) += 1;
-        if matches!(source, Source::Probe) {
+        if matches!(source, Source::Probe | Source::ExtraProbe) {
             *self.probes_by_namespace.entry(namespace.clone()).or_default() += 1;
         }
         Some(started)
     }
 
     fn release(&mut self, permit: &Permit, now: Instant) {
-        if let (Source::Probe, Some(probes)) = (permit.source, self.probes_by_namespace.get_mut(&permit.namespace)) {
+        if let (Source::Probe | Source::ExtraProbe, Some(probes)) =
+            (permit.source, self.probes_by_namespace.get_mut(&permit.namespace))
+        {
             *probes -= 1;
             self.probes_by_namespace.retain(|_, probes| *probes > 0);
         }
@@ -317,10 +357,14 @@ impl Flows {
         let flow = self.flows.entry(namespace.clone()).or_default();
         if let Some(position) = flow.position(namespace) {
             self.waiting.remove(&position);
+            self.with_deadline.remove(&position);
         }
         let result = change(flow, &mut self.credits);
         if let Some(position) = flow.position(namespace) {
             self.waiting.insert(position, namespace.clone());
+            if !flow.with_deadline.is_empty() {
+                self.with_deadline.insert(position, namespace.clone());
+            }
         }
         result
     }
@@ -331,11 +375,17 @@ impl Flows {
             Source::Flow => &mut self.flows.entry(namespace.clone()).or_default().credits.used,
             Source::Kind => &mut self.credits.earned.used,
             Source::Probe => &mut self.probes,
+            Source::ExtraProbe => &mut self.extra_probes,
         }
     }
 }
 
 impl Flow {
+    fn remove(&mut self, rank: &Rank) -> Option<oneshot::Sender<Permit>> {
+        self.with_deadline.remove(rank);
+        self.waiting.remove(rank)
+    }
+
     fn position(&self, namespace: &str) -> Option<Position> {
         let (&(lane, ..), _) = self.waiting.first_key_value()?;
         let shuffle = if self.lowest_latency.is_none() {
@@ -381,6 +431,10 @@ impl Position {
 }
 
 impl Permit {
+    pub(super) fn kind(&self) -> WriteKind {
+        self.kind
+    }
+
     /// Whether this permit counts against the [`RESERVED`] permits, or will if its shared credit expires.
     pub(super) fn is_scarce(&self) -> bool {
         self.is_scarce
@@ -411,7 +465,7 @@ impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         self.window.metrics.queued(self.ticket.lane).dec();
         if let Some(flows) = self.window.lock().kinds.get_mut(&self.kind) {
-            flows.update(&self.ticket.namespace, |flow, _| flow.waiting.remove(&self.rank));
+            flows.update(&self.ticket.namespace, |flow, _| flow.remove(&self.rank));
         }
     }
 }

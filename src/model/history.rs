@@ -94,6 +94,9 @@ pub(crate) struct SchedulingState {
     pub(crate) blocked: Option<Blocked>,
     /// When the CronJob began to wait for a slot in its pool.
     pub(crate) queued: Option<WallTime>,
+    /// The scheduled time of a run that has deleted a Job under `Replace`, and has none of its own yet. Its starting
+    /// deadline is extended.
+    pub(crate) replacing: Option<WallTime>,
     pub(crate) create_error: Option<Box<CreateError>>,
     /// The next scheduled time.
     pub(crate) next: Option<WallTime>,
@@ -169,6 +172,7 @@ impl History {
                 consecutive_failures: 0,
                 blocked: None,
                 queued: None,
+                replacing: None,
                 create_error: None,
                 next: None,
                 cutoff: None,
@@ -347,6 +351,7 @@ impl History {
         self.log.dropped_success = self.log.dropped_success.max(local.log.dropped_success);
         self.scheduling.adopted = self.scheduling.adopted.max(local.scheduling.adopted);
         self.scheduling.lapsed = self.scheduling.lapsed.or(local.scheduling.lapsed);
+        self.scheduling.replacing = self.scheduling.replacing.max(local.scheduling.replacing);
         self.merge_findings(local);
         // An outdated copy of the history must not end a pause.
         if local.scheduling.paused.is_some() && self.scheduling.paused.is_none() {

@@ -134,7 +134,14 @@ impl Plan {
         // Catching up must not revive runs that already have an outcome.
         let catches_up = matches!(self.cronjob.policy().missed_runs, MissedRuns::All { .. });
         let skipped = catches_up.then(|| history.skipped_through(pending_runs.now())).flatten();
-        Ok(pending_runs.after_run(last_run).with_cutoff(cutoff).closed(history.scheduling.closed_through.max(skipped)))
+        let pending_runs =
+            pending_runs.after_run(last_run).with_cutoff(cutoff).closed(history.scheduling.closed_through.max(skipped));
+        match history.scheduling.replacing {
+            Some(at) if self.cronjob.spec.policy == Policy::Replace => {
+                Ok(pending_runs.with_replacement(at, self.cronjob.replace_grace_s))
+            }
+            _ => Ok(pending_runs),
+        }
     }
 
     /// Like [`Self::stored_pending_runs`], but `None` if there is a [`RunHold`].

@@ -22,6 +22,8 @@ pub(crate) struct CronJobObject {
     pub(crate) job_controller: Option<JobController>,
     /// `ttlSecondsAfterFinished` of the Job template.
     pub(crate) job_ttl_s: Option<u32>,
+    /// Under `Replace`, the longest `terminationGracePeriodSeconds` in the Job template. Otherwise 0.
+    pub(crate) replace_grace_s: u32,
     /// The value of [`METRICS_LABEL`](crate::model::METRICS_LABEL).
     pub(crate) metrics: Option<bool>,
     /// The value of [`OBSERVED_LABEL`](crate::model::OBSERVED_LABEL).
@@ -46,6 +48,7 @@ impl CronJobObject {
             history,
             job_controller: None,
             job_ttl_s: None,
+            replace_grace_s: 0,
             metrics: None,
             observed: None,
             has_owner: false,

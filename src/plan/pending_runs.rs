@@ -24,6 +24,8 @@ use crate::schedule::{GO_DURATION_MAX_S, Missed, MissedCount, NeverTwice, Zone};
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 /// How late a run may start under `missed-runs: skip` without a starting deadline. It covers a failover.
 const ON_TIME_S: i64 = 60;
+/// How much later than its deadline a run may start that has replaced a Job, besides the grace period of the Pods.
+const REPLACEMENT_MARGIN_S: u32 = 300;
 
 /// The scheduled runs of one CronJob as of the time `now`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +39,8 @@ pub(crate) struct PendingRuns {
     created: Option<WallTime>,
     /// The starting deadline in seconds.
     deadline_s: Option<i64>,
+    /// A run whose deadline is longer, and by how many seconds.
+    extended: Option<(WallTime, u32)>,
     /// No run that is scheduled at or before this time starts, for example after an edit of the schedule (rule
     /// `edit-floor`).
     floor: Option<WallTime>,
@@ -90,6 +94,7 @@ impl PendingRuns {
             last_run,
             created,
             deadline_s,
+            extended: None,
             floor,
             kept,
             policy,
@@ -146,6 +151,19 @@ impl PendingRuns {
     /// Keeps all runs that are scheduled at or before `through` from starting.
     pub(crate) fn closed(self, through: Option<WallTime>) -> Self {
         Self { floor: self.floor.max(through), kept: self.kept.filter(|kept| Some(*kept) > through), ..self }
+    }
+
+    /// Extends the deadline of the run scheduled at `at`, which has deleted a Job whose Pods may take `grace_s` to stop
+    /// (rule `replacement-outlasts-deadline`). That ends when a newer run is pending.
+    pub(super) fn with_replacement(mut self, at: WallTime, grace_s: u32) -> Self {
+        if self.newest() != Some(at) {
+            return self;
+        }
+        self.extended = Some((at, grace_s.saturating_add(REPLACEMENT_MARGIN_S)));
+        if self.deadline_of(at).is_some_and(|deadline| self.now < deadline) {
+            self.window = self.window.map(|window| window.min(at - SECOND));
+        }
+        self
     }
 
     /// A copy in which the runs up to the scheduled time `horizon` have reached their start time, and no later ones.
@@ -321,7 +339,12 @@ impl PendingRuns {
 
     /// When the run scheduled at `at` reaches its deadline.
     pub(crate) fn deadline_of(&self, at: WallTime) -> Option<WallTime> {
-        self.start_time(at).checked_add_signed(TimeDelta::try_seconds(self.deadline_s?.max(1))?)
+        let extension_s = match self.extended {
+            Some((run, extension_s)) if run == at => extension_s,
+            _ => 0,
+        };
+        let deadline_s = self.deadline_s?.max(1).saturating_add(extension_s.into());
+        self.start_time(at).checked_add_signed(TimeDelta::try_seconds(deadline_s)?)
     }
 
     /// The first scheduled time that is not pending yet, even if it is excluded.

@@ -62,6 +62,8 @@ pub(super) enum Observation {
     ManyMissed,
     /// It cannot start yet.
     Blocked(SkipCause),
+    /// It has a starting deadline, and has deleted an active Job under Replace.
+    Replacing,
     /// It has, or had, a Job.
     Started { running: bool },
     /// Its Job has ended. `is_reportable` is false for a Job that ended before the run history began.
@@ -136,6 +138,7 @@ impl RunLedger {
             Observation::Found => self.open.iter_mut().for_each(|run| run.needs_lookup = false),
             Observation::ManyMissed => transition = self.entry(at).emit(MANY_MISSED).then_some(Transition::ManyMissed),
             Observation::Blocked(cause) => transition = self.block(at, cause),
+            Observation::Replacing => self.journal.edit_and_flush().scheduling.replacing = Some(at),
             Observation::Started { running } => self.start(at, running),
             Observation::Ended { run, is_reportable } => {
                 if run.request.is_none() && self.get(at).is_some_and(Run::has_started) {
@@ -204,6 +207,9 @@ impl RunLedger {
         }
         if self.journal.history().scheduling.blocked.as_ref().is_some_and(|blocked| blocked.since <= at) {
             self.journal.set_blocked(None);
+        }
+        if self.journal.history().scheduling.replacing.is_some_and(|replacing| replacing <= at) {
+            self.journal.edit_lazily().scheduling.replacing = None;
         }
     }
 

@@ -178,6 +178,8 @@ pub(crate) struct Priority {
     pub(crate) needed: Needed,
     /// `None` for upkeep, which follows all runs and their Pods.
     pub(crate) class: Option<Class>,
+    /// Its run has a starting deadline.
+    pub(crate) has_deadline: bool,
     /// It deletes a Job whose replacement must follow without another wait.
     pub(crate) precedes_create: bool,
     /// It is withdrawn if it is still queued at this time.

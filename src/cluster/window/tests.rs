@@ -10,8 +10,12 @@ use tokio::time::{sleep, timeout};
 use super::*;
 use crate::model::{Flavor, WallTime};
 
-const JOBS: WriteKind = WriteKind::CreateJob(Flavor::Kubernetes);
-const PODS: WriteKind = WriteKind::CreatePod;
+/// A kind of write, and whether its run has a deadline.
+type Write = (WriteKind, bool);
+
+const JOBS: Write = (WriteKind::CreateJob(Flavor::Kubernetes), false);
+const JOBS_WITH_DEADLINE: Write = (JOBS.0, true);
+const PODS: Write = (WriteKind::CreatePod, false);
 const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A simulated webhook that handles `workers` requests at a time, in order of arrival. A request takes `each`.
@@ -31,14 +35,14 @@ fn window() -> Arc<Window> {
 /// Sends `count` writes at once, spread over `namespaces`. Returns the highest latency and the total virtual time.
 async fn burst(
     window: &Arc<Window>,
-    kind: WriteKind,
+    (kind, has_deadline): Write,
     webhook: &Webhook,
     count: usize,
     namespaces: impl Iterator<Item = usize> + Clone,
 ) -> (Duration, Duration) {
     let start = window.clock.mono();
     let writes = namespaces.cycle().take(count).map(async |namespace| {
-        let ticket = Ticket::new(namespace.to_string().into(), Lane::Create);
+        let ticket = Ticket { has_deadline, ..Ticket::new(namespace.to_string().into(), Lane::Create) };
         let permit = window.enter(kind, &ticket).await;
         let sent = window.clock.mono();
         let _worker = webhook.workers.acquire().await;
@@ -52,123 +56,175 @@ async fn burst(
 
 #[tokio::test(start_paused = true)]
 async fn a_serial_webhook_for_jobs_and_pods_stays_busy_and_never_times_out() {
-    for each_ms in [100, 250, 500, 900, 1000] {
-        for namespaces in [1, 3, 20, 150] {
-            let (window, serial) = (window(), webhook(1, each_ms));
-            let (jobs, pods) = tokio::join!(
-                burst(&window, JOBS, &serial, 150, 0..namespaces),
-                burst(&window, PODS, &serial, 150, 0..namespaces)
-            );
-            assert!(jobs.0.max(pods.0) < WEBHOOK_TIMEOUT, "{each_ms} ms, {namespaces} namespaces: {jobs:?} {pods:?}");
-            assert_eq!(jobs.1.max(pods.1), serial.each * 300);
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        for each_ms in [100, 250, 500, 900, 1000] {
+            for namespaces in [1, 3, 20, 150] {
+                let (window, serial) = (window(), webhook(1, each_ms));
+                let (jobs, pods) = tokio::join!(
+                    burst(&window, creates, &serial, 150, 0..namespaces),
+                    burst(&window, PODS, &serial, 150, 0..namespaces)
+                );
+                assert!(
+                    jobs.0.max(pods.0) < WEBHOOK_TIMEOUT,
+                    "{each_ms} ms, {namespaces} namespaces: {jobs:?} {pods:?}"
+                );
+                assert_eq!(jobs.1.max(pods.1), serial.each * 300);
+            }
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn responses_that_queued_do_not_raise_the_limit() {
-    for each_ms in [950, 990, 1000, 1010] {
-        for writes in [1, 2] {
-            let namespaces = (0..20).flat_map(|namespace| std::iter::repeat_n(namespace, writes));
-            let (latency, _) = burst(&window(), JOBS, &webhook(1, each_ms), 20 * writes, namespaces).await;
-            assert!(latency < Duration::from_secs(8), "{each_ms} ms, {writes} in each namespace: {latency:?}");
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        for each_ms in [950, 990, 1000, 1010] {
+            for writes in [1, 2] {
+                let namespaces = (0..20).flat_map(|namespace| std::iter::repeat_n(namespace, writes));
+                let (latency, _) = burst(&window(), creates, &webhook(1, each_ms), 20 * writes, namespaces).await;
+                assert!(latency < Duration::from_secs(8), "{each_ms} ms, {writes} in each namespace: {latency:?}");
+            }
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn fast_writes_of_another_kind_or_namespace_do_not_raise_the_limit() {
-    for (kind, namespaces) in [(JOBS, 0..10), (PODS, 10..11)] {
-        let (window, fast, serial) = (window(), webhook(64, 5), webhook(1, 1000));
-        let (_, (latency, _)) =
-            tokio::join!(burst(&window, kind, &fast, 2000, namespaces), burst(&window, PODS, &serial, 100, 0..10));
-        assert!(latency < WEBHOOK_TIMEOUT, "{kind:?}: {latency:?}");
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        for (kind, namespaces) in [(creates, 0..10), (PODS, 10..11)] {
+            let (window, fast, serial) = (window(), webhook(64, 5), webhook(1, 1000));
+            let (_, (latency, _)) =
+                tokio::join!(burst(&window, kind, &fast, 2000, namespaces), burst(&window, PODS, &serial, 100, 0..10));
+            assert!(latency < WEBHOOK_TIMEOUT, "{kind:?}: {latency:?}");
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_serial_webhook_for_some_namespaces_never_times_out() {
-    for (fast_namespaces, fast_ms, writes) in
-        [20, 200, 2000].into_iter().flat_map(|count| [(count, 2, 1), (count, 20, 1), (count, 100, 1), (count, 5, 3)])
-    {
-        // The slow namespaces are due first, in the middle or last.
-        for before in [0, fast_namespaces / 2, fast_namespaces] {
-            let (window, fast, serial) = (window(), webhook(64, fast_ms), webhook(1, 1000));
-            let both = async |webhook, namespaces: std::ops::Range<usize>| {
-                let [jobs, pods] = [JOBS, PODS]
-                    .map(|kind| burst(&window, kind, webhook, writes * namespaces.len(), namespaces.clone()));
-                let (jobs, pods) = tokio::join!(biased; jobs, pods);
-                jobs.0.max(pods.0)
-            };
-            let (_, latency, _) = tokio::join!(
-                biased;
-                both(&fast, 0..before),
-                both(&serial, before..before + 20),
-                both(&fast, before + 20..fast_namespaces + 20)
-            );
-            let case = format!("{fast_namespaces} namespaces at {fast_ms} ms, {before} first, {writes} writes each");
-            assert!(latency < WEBHOOK_TIMEOUT, "{case}: {latency:?}");
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        for (fast_namespaces, fast_ms, writes) in [20, 200, 2000]
+            .into_iter()
+            .flat_map(|count| [(count, 2, 1), (count, 20, 1), (count, 100, 1), (count, 5, 3)])
+        {
+            // The slow namespaces are due first, in the middle or last.
+            for before in [0, fast_namespaces / 2, fast_namespaces] {
+                let (window, fast, serial) = (window(), webhook(64, fast_ms), webhook(1, 1000));
+                let both = async |webhook, namespaces: std::ops::Range<usize>| {
+                    let [jobs, pods] = [creates, PODS]
+                        .map(|kind| burst(&window, kind, webhook, writes * namespaces.len(), namespaces.clone()));
+                    let (jobs, pods) = tokio::join!(biased; jobs, pods);
+                    jobs.0.max(pods.0)
+                };
+                let (_, latency, _) = tokio::join!(
+                    biased;
+                    both(&fast, 0..before),
+                    both(&serial, before..before + 20),
+                    both(&fast, before + 20..fast_namespaces + 20)
+                );
+                let case =
+                    format!("{fast_namespaces} namespaces at {fast_ms} ms, {before} first, {writes} writes each");
+                assert!(latency < WEBHOOK_TIMEOUT, "{case}: {latency:?}");
+            }
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn slow_namespaces_that_follow_a_burst_inherit_no_credits() {
-    let window = window();
-    burst(&window, JOBS, &webhook(64, 5), 2000, 0..2000).await;
-    assert!(burst(&window, JOBS, &webhook(1, 1000), 20, 2000..2020).await.0 < WEBHOOK_TIMEOUT);
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        let window = window();
+        burst(&window, creates, &webhook(64, 5), 2000, 0..2000).await;
+        assert!(burst(&window, creates, &webhook(1, 1000), 20, 2000..2020).await.0 < WEBHOOK_TIMEOUT);
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn slow_namespaces_delay_the_others_only_in_the_first_burst() {
-    let (window, fast, serial) = (window(), webhook(64, 10), webhook(1, 1000));
-    for limit_ms in [20_000, 100, 100] {
-        let ((_, total), (latency, _)) =
-            tokio::join!(biased; burst(&window, JOBS, &fast, 20, 0..20), burst(&window, JOBS, &serial, 20, 20..40));
-        assert!(total < Duration::from_millis(limit_ms) && latency < WEBHOOK_TIMEOUT, "{total:?} {latency:?}");
-        sleep(Duration::from_secs(24 * 3600)).await;
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        let (window, fast, serial) = (window(), webhook(64, 10), webhook(1, 1000));
+        for limit_ms in [20_000, 100, 100] {
+            let ((_, total), (latency, _)) = tokio::join!(biased; burst(&window, creates, &fast, 20, 0..20), burst(&window, creates, &serial, 20, 20..40));
+            assert!(total < Duration::from_millis(limit_ms) && latency < WEBHOOK_TIMEOUT, "{total:?} {latency:?}");
+            sleep(Duration::from_secs(24 * 3600)).await;
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_burst_after_an_idle_period_starts_slowly_again() {
-    let window = window();
-    burst(&window, JOBS, &webhook(64, 5), 1000, 0..1).await;
-    sleep(Duration::from_secs(5)).await;
-    assert!(burst(&window, JOBS, &webhook(1, 1000), 100, 0..1).await.0 < WEBHOOK_TIMEOUT);
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        let window = window();
+        burst(&window, creates, &webhook(64, 5), 1000, 0..1).await;
+        sleep(Duration::from_secs(5)).await;
+        assert!(burst(&window, creates, &webhook(1, 1000), 100, 0..1).await.0 < WEBHOOK_TIMEOUT);
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_healthy_server_is_saturated_within_a_few_round_trips() {
-    for namespaces in [1, 20, 400, 3200] {
-        let server = webhook(64, 20);
-        let (_, total) = burst(&window(), JOBS, &server, 3200, 0..namespaces).await;
-        // New namespaces raise the limit by an eighth in each round trip.
-        let round_trips = if namespaces <= 20 { 6 } else { 18 };
-        assert!(total <= server.each * (3200 / 64 + round_trips), "{namespaces} namespaces: {total:?}");
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        for namespaces in [1, 20, 400, 3200] {
+            let server = webhook(64, 20);
+            let (_, total) = burst(&window(), creates, &server, 3200, 0..namespaces).await;
+            // New namespaces raise the limit by an eighth in each round trip.
+            let round_trips = if namespaces <= 20 { 6 } else { 18 };
+            assert!(total <= server.each * (3200 / 64 + round_trips), "{namespaces} namespaces: {total:?}");
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn namespaces_that_are_known_to_hang_delay_no_other() {
-    let (window, hanging, healthy) = (window(), webhook(1000, 10_000), webhook(64, 10));
-    let other = async {
-        sleep(Duration::from_secs(45)).await;
-        burst(&window, JOBS, &healthy, 1, 10..11).await
-    };
-    let (_, (_, total)) = tokio::join!(burst(&window, JOBS, &hanging, 200, 0..10), other);
-    assert_eq!(total, healthy.each);
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        let (window, hanging, healthy) = (window(), webhook(1000, 10_000), webhook(64, 10));
+        let other = async {
+            sleep(Duration::from_secs(45)).await;
+            burst(&window, creates, &healthy, 1, 10..11).await
+        };
+        let (_, (_, total)) = tokio::join!(burst(&window, creates, &hanging, 200, 0..10), other);
+        assert_eq!(total, healthy.each);
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn cancelled_writes_leave_no_permit_or_flow_behind() {
-    let window = window();
-    timeout(Duration::from_secs(3), burst(&window, JOBS, &webhook(1, 100), 5000, 0..7)).await.unwrap_err();
-    sleep(SLOW_FOR).await;
-    let mut state = window.lock();
-    state.sweep(window.clock.mono());
-    let Flows { flows, waiting, credits, probes } = &state.kinds[&JOBS];
-    assert_eq!((*probes, flows.len(), waiting.len(), credits.earned.used), (0, 0, 0, 0));
-    assert_eq!(window.metrics.queued(Lane::Create).get(), 0);
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        let window = window();
+        timeout(Duration::from_secs(3), burst(&window, creates, &webhook(1, 100), 5000, 0..7)).await.unwrap_err();
+        sleep(SLOW_FOR).await;
+        let mut state = window.lock();
+        state.sweep(window.clock.mono());
+        let Flows { flows, waiting, with_deadline, credits, probes, extra_probes } = &state.kinds[&creates.0];
+        assert_eq!((with_deadline.len(), *extra_probes), (0, 0));
+        assert_eq!((*probes, flows.len(), waiting.len(), credits.earned.used), (0, 0, 0, 0));
+        assert_eq!(window.metrics.queued(Lane::Create).get(), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn jobs_with_deadlines_get_five_permits_beside_hanging_pods_and_leave_a_reserve() {
+    for namespaces in [1, 2, 5] {
+        let (window, hanging, healthy) = (window(), webhook(1000, 10_000), webhook(64, 10));
+        let other = async {
+            sleep(Duration::from_secs(45)).await;
+            assert_eq!([JOBS, PODS].map(|(kind, _)| window.lock().probes_like(kind)), [5, 1], "{namespaces}");
+            for write in [JOBS, PODS] {
+                assert_eq!(burst(&window, write, &healthy, 1, 10..11).await.1, healthy.each);
+            }
+        };
+        let [pods, jobs] = [PODS, JOBS_WITH_DEADLINE].map(|write| burst(&window, write, &hanging, 50, 0..namespaces));
+        tokio::join!(biased; pods, jobs, other);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_deadlines_of_one_namespace_do_not_slow_the_jobs_of_another_behind_the_same_webhook() {
+    let beside = async |write| {
+        let (window, hanging) = (window(), webhook(1000, 10_000));
+        let (_, (_, total)) =
+            tokio::join!(biased; burst(&window, write, &hanging, 200, 0..1), burst(&window, JOBS, &hanging, 20, 1..2));
+        total
+    };
+    assert!(beside(JOBS_WITH_DEADLINE).await <= beside(JOBS).await);
 }

@@ -13,6 +13,7 @@ use super::monitor_io::{Notified, Reported};
 use super::permissions::Patch;
 use super::shared::Shared;
 use crate::api::history_size;
+use crate::cluster::Handover;
 use crate::controllers::CronJobScope;
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
@@ -110,6 +111,7 @@ impl CronJobs {
     ) {
         let shared = &self.shared;
         let (mut started, mut response) = (reconcile.started(), None);
+        let handover = Handover::default();
         loop {
             reconcile.set_time(shared.clock.wall());
             let progress = reconcile.advance(response.take());
@@ -125,7 +127,7 @@ impl CronJobs {
                         shared.notify(monitor, &reconcile.history_handle(), notified);
                     }
                     self.check(request, reconcile, engine.now, started);
-                    let received = response.insert(shared.send(reconcile, request, engine).await);
+                    let received = response.insert(shared.send(reconcile, request, &handover, engine).await);
                     match (request, &*received) {
                         (ReconcileRequest::CreateJob(new), ReconcileResponse::Job(Ok(job))) => {
                             self.on_created(reconcile, new, job)

@@ -7,7 +7,9 @@ use crate::api::{
     ResourceKind, decode_cronjob_object, decode_job, decode_job_object, delete_body, finalizer_patch, history_patch,
     new_job_body, status_and_history_patch, wire,
 };
-use crate::cluster::{ApiClient, Check, Lane, Objects, Patch, ReadLimit, Received, Ticket, WindowUse, WriteKind};
+use crate::cluster::{
+    ApiClient, Check, Handover, Lane, Objects, Patch, ReadLimit, Received, Ticket, WindowUse, WriteKind,
+};
 use crate::model::{
     ApiFailure, Class, Flavor, Job, JobObject, Needed, NewJob, ObjectKey, POOL_LABEL, StoredEvent, WallTime,
 };
@@ -59,6 +61,7 @@ impl Calls {
             lane,
             class: priority.class.unwrap_or(upkeep),
             needed: priority.needed,
+            has_deadline: priority.has_deadline,
             window: priority.precedes_create.then_some(WindowUse::AheadOf(WriteKind::CreateJob(self.flavor))),
             send_by: priority.send_by,
             check,
@@ -70,33 +73,37 @@ impl Calls {
         request: &ReconcileRequest,
         priority: &Priority,
         check: Option<Check<'_>>,
+        handover: &Handover,
     ) -> ReconcileResponse {
-        let ticket = move || self.ticket(request, priority, check);
+        use ResourceKind::{CronJobs, Jobs};
+        let objects = move |resource: fn(Flavor) -> ResourceKind| {
+            self.api.objects(resource(self.flavor), self.ticket(request, priority, check)).with_handover(handover)
+        };
         match request {
             ReconcileRequest::GetCronJob { key } => {
-                ReconcileResponse::CronJob(cronjob(self.cronjobs(ticket()).get(key).await))
+                ReconcileResponse::CronJob(cronjob(objects(CronJobs).get(key).await))
             }
-            ReconcileRequest::GetJob { key } => ReconcileResponse::Job(self.job(self.jobs(ticket()).get(key).await)),
+            ReconcileRequest::GetJob { key } => ReconcileResponse::Job(self.job(objects(Jobs).get(key).await)),
             ReconcileRequest::CreateJob(new) => {
                 let body = move || Ok(new_job_body(self.flavor, new, self.managed_by.of(new)));
-                let created = self.jobs(ticket()).create(&new.cronjob.key.namespace, body).await;
+                let created = objects(Jobs).create(&new.cronjob.key.namespace, body).await;
                 ReconcileResponse::Job(self.job(created).and_then(|job| created_for(new, job)))
             }
             ReconcileRequest::DeleteJob { key, uid, foreground } => {
                 let propagation = move || if *foreground { Some("Foreground") } else { wire(self.flavor).propagation };
                 let body = move || delete_body(uid.as_str(), propagation());
-                ReconcileResponse::Deleted(self.jobs(ticket()).delete(key, body).await)
+                ReconcileResponse::Deleted(objects(Jobs).delete(key, body).await)
             }
             ReconcileRequest::PatchStatus { base, status, history } => {
                 let body = move || status_and_history_patch(base, status, history.as_deref());
-                let patched = self.cronjobs(ticket()).patch(&base.key, Patch::Status, body).await;
+                let patched = objects(CronJobs).patch(&base.key, Patch::Status, body).await;
                 ReconcileResponse::CronJob(cronjob(patched))
             }
             ReconcileRequest::PatchHistory { base, history } => {
                 // The status subresource of a built-in kind accepts changes to annotations. That of a CRD does not.
                 let patch = if self.flavor == Flavor::Kubernetes { Patch::Status } else { Patch::Merge };
                 let body = move || history_patch(base, history);
-                ReconcileResponse::CronJob(cronjob(self.cronjobs(ticket()).patch(&base.key, patch, body).await))
+                ReconcileResponse::CronJob(cronjob(objects(CronJobs).patch(&base.key, patch, body).await))
             }
         }
     }

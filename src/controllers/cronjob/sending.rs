@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::shared::Shared;
-use crate::cluster::{Check, SHORTEST_WAIT};
+use crate::cluster::{Check, Handover, SHORTEST_WAIT};
 use crate::engine::StepContext;
 use crate::model::{ApiFailure, CronJob, WallTime};
 use crate::reconcile::{Expiry, Present, Priority, Reconcile, ReconcileRequest, ReconcileResponse};
@@ -22,6 +22,7 @@ impl Shared {
         &self,
         reconcile: &Reconcile<'_>,
         request: &ReconcileRequest,
+        handover: &Handover,
         engine: &StepContext,
     ) -> ReconcileResponse {
         let stands = || reconcile.stands(&self.present(reconcile));
@@ -31,11 +32,11 @@ impl Shared {
             engine.give_way();
         }
         match priority.expiry {
-            None => self.calls.perform(request, &priority, Some(&stands)).await,
+            None => self.calls.perform(request, &priority, Some(&stands), handover).await,
             // Boxed, so that the timer does not enlarge the future of every reconcile.
             Some(expiry) => {
                 let expired = self.expire(expiry, reconcile.cached(), engine);
-                Box::pin(self.send_until(expired, request, &priority, &stands)).await
+                Box::pin(self.send_until(expired, request, &priority, &stands, handover)).await
             }
         }
     }
@@ -46,10 +47,11 @@ impl Shared {
         request: &ReconcileRequest,
         priority: &Priority,
         check: Check<'_>,
+        handover: &Handover,
     ) -> ReconcileResponse {
         tokio::select! {
             biased;
-            response = self.calls.perform(request, priority, Some(check)) => response,
+            response = self.calls.perform(request, priority, Some(check), handover) => response,
             failure = expired => match request {
                 ReconcileRequest::DeleteJob { .. } => ReconcileResponse::Deleted(Err(failure)),
                 _ => ReconcileResponse::CronJob(Err(failure)),

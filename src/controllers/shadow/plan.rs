@@ -14,6 +14,7 @@ use chrono::TimeDelta;
 use super::Jobs;
 use super::view::{CronJobView, ViewJobCache};
 use crate::api::wire;
+use crate::cluster::Handover;
 use crate::controllers::calendars::Calendars;
 use crate::controllers::cronjob::Calls;
 use crate::model::{
@@ -229,7 +230,7 @@ impl Planner {
             (Some(response), _) => response,
             (None, ReadFrom::View) => response_from_view(request, job_cache),
             (None, ReadFrom::ApiServer) => {
-                let response = self.calls.perform(request, &Priority::default(), None).await;
+                let response = self.calls.perform(request, &Priority::default(), None, &Handover::default()).await;
                 if is_definite(&response) { response } else { response_from_view(request, job_cache) }
             }
         };

@@ -75,11 +75,7 @@ impl ReconcileState<'_> {
             return None;
         }
         let replaces = self.base.spec.policy == Policy::Replace && !self.status.active().is_empty();
-        let can_wait =
-            |until: &WallTime| pending_runs.deadline_of(at).is_none_or(|expiry| expiry > *until + TOLERATED_DELAY);
-        // After a failover, do not replace a Job that may have finished during the outage, if the deadline allows a
-        // wait.
-        if let Some(until) = self.job_status_stale_until().filter(|until| replaces && can_wait(until)) {
+        if replaces && let Some(until) = self.end_of_failover_wait(pending_runs, at) {
             self.requeue_by(Some(until));
             return None;
         }
@@ -94,6 +90,18 @@ impl ReconcileState<'_> {
             return None;
         }
         Some(at)
+    }
+
+    /// Until when the run scheduled at `at` spares a Job that may have finished during an outage (rule
+    /// `outage-spares-jobs`). It waits only if as much time remains afterwards, because all runs that have waited then
+    /// queue at once.
+    fn end_of_failover_wait(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<WallTime> {
+        let until = self.job_status_stale_until()?;
+        let wait = until - self.failover?.at;
+        match pending_runs.deadline_of(at) {
+            Some(deadline) if deadline - until < wait.max(TOLERATED_DELAY) => None,
+            _ => Some(until),
+        }
     }
 
     /// Skips the run scheduled at `at` for good, for a `cause` that cannot be derived later.

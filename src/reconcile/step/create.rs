@@ -150,6 +150,11 @@ impl ReconcileState<'_> {
                 self.memory.writes.on_deleted(&job.uid);
                 self.status.drop_active(&job.uid);
                 self.observe_deleted(job, JobResult::Replaced);
+                if let RunId::Scheduled(at) = starting.run
+                    && self.deadline_of(starting.run).is_some()
+                {
+                    self.observe(*at, Observation::Replacing);
+                }
                 Ok(())
             }
             Err(failure) if failure.is_withdrawn() => Err(self.decide_again(starting)),

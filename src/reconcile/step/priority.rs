@@ -33,12 +33,14 @@ impl ReconcileState<'_> {
         }
     }
 
-    /// When it is too late to request the Job of a run. One that has already replaced a Job starts regardless.
+    /// When it is too late to request the Job of a run. One that has just replaced a Job starts regardless.
     pub(super) fn deadline_of_create(&self, starting: Starting<'_>) -> Option<WallTime> {
-        match starting.run {
-            RunId::Scheduled(at) if !starting.has_replaced => self.plan.pending_runs().ok()?.deadline_of(*at),
-            _ => None,
-        }
+        if starting.has_replaced { None } else { self.deadline_of(starting.run) }
+    }
+
+    pub(super) fn deadline_of(&self, run: &RunId) -> Option<WallTime> {
+        let RunId::Scheduled(at) = run else { return None };
+        self.pending_runs()?.deadline_of(*at)
     }
 
     /// The earliest deadline goes first. A run with a late deadline or none is treated as if it had one of
@@ -46,12 +48,13 @@ impl ReconcileState<'_> {
     fn class_of(&self, run: &RunId) -> Class {
         let due = if let RunId::Scheduled(at) = run { self.start_time(*at) } else { self.now };
         let latest = shifted(due, LASTING_OVERLOAD);
-        Class::Start(self.deadline_of_create(Starting::new(run)).map_or(latest, |deadline| deadline.min(latest)))
+        Class::Start(self.deadline_of(run).map_or(latest, |deadline| deadline.min(latest)))
     }
 
     fn for_start_of(&self, starting: Starting<'_>) -> Priority {
         let has_had_its_turn = self.keeps_place || starting.has_replaced;
-        Priority::at_once(if has_had_its_turn { Class::First } else { self.class_of(starting.run) })
+        let class = if has_had_its_turn { Class::First } else { self.class_of(starting.run) };
+        Priority { has_deadline: self.deadline_of(starting.run).is_some(), ..Priority::at_once(class) }
     }
 
     /// For a request without which the reconcile cannot decide. It is needed when the next run is.

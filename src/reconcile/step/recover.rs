@@ -8,7 +8,7 @@ use chrono::TimeDelta;
 
 use super::phase::{Flow, Next, Phase, Purpose, Stop};
 use super::{ReconcileState, cronjob_of};
-use crate::model::{Policy, Reason, Role, WallTime, unix_minutes};
+use crate::model::{Policy, Reason, Role, WallTime, earlier_of, unix_minutes};
 use crate::plan::{Budget, CronJobObject, PendingRuns, stable_hash};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
@@ -87,7 +87,10 @@ impl ReconcileState<'_> {
         let blocked = self.base.history.get().scheduling.blocked.as_ref();
         let expired = expired.filter(|_| blocked.is_none_or(|blocked| blocked.cause.reason != Reason::Suspended));
         if let Some(at) = expired.filter(|_| self.now.signed_duration_since(failover.at) <= RECOVERED_WITHIN) {
-            self.memory.runs.on_failover(at);
+            // A run that has replaced a Job may have been within its longer deadline.
+            let replacing = self.history().scheduling.replacing.filter(|run| Some(*run) > self.skipped_through());
+            let before_replacing = replacing.and_then(|run| run.checked_sub_signed(TimeDelta::minutes(1)));
+            self.memory.runs.on_failover(earlier_of(at, before_replacing));
         }
         for at in self.possibly_started(failover.at) {
             self.observe(at, Observation::Unconfirmed);

@@ -4,6 +4,7 @@ mod backlog;
 mod burst;
 mod core;
 mod cost;
+mod deadlines;
 mod held;
 mod indexed;
 mod lifecycle;

@@ -14,25 +14,25 @@ use super::backlog::{
 };
 use crate::job_controller::world::*;
 
-async fn with_both_controllers(mut world: World) -> World {
+pub(super) async fn with_both_controllers(mut world: World) -> World {
     restart_with_all_controllers(&mut world).await;
     world
 }
 
-fn slow_create(group: &str, plural: &str, delay_s: u64) -> Fault {
+pub(super) fn slow_create(group: &str, plural: &str, delay_s: u64) -> Fault {
     Fault::new(Action::Delay(seconds(delay_s))).on(Verb::Create).resource(group, plural)
 }
 
-async fn edit(world: &World, name: &str, patch: Value) {
+pub(super) async fn edit(world: &World, name: &str, patch: Value) {
     let path = format!("/apis/batch/v1/namespaces/default/cronjobs/{name}");
     world.request(Method::PATCH, &path, &patch).await.unwrap();
 }
 
-async fn annotate(world: &World, name: &str, key: &str, value: &str) {
+pub(super) async fn annotate(world: &World, name: &str, key: &str, value: &str) {
     edit(world, name, json!({"metadata": {"annotations": {format!("cronjob-controller.dev/{key}"): value}}})).await;
 }
 
-async fn create_cronjobs(world: &World, count: usize, spec: Value) -> Vec<String> {
+pub(super) async fn create_cronjobs(world: &World, count: usize, spec: Value) -> Vec<String> {
     let names: Vec<String> = (0..count).map(|number| format!("c{number:02}")).collect();
     for name in &names {
         create_cronjob(world, name, spec.clone()).await;
@@ -41,7 +41,7 @@ async fn create_cronjobs(world: &World, count: usize, spec: Value) -> Vec<String
 }
 
 /// Creates the namespace, and in it a CronJob that is due once, in this minute of the first hour.
-async fn create_in(world: &World, namespace: &str, minute: u32) {
+pub(super) async fn create_in(world: &World, namespace: &str, minute: u32) {
     let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
     world.request(Method::POST, "/api/v1/namespaces", &object).await.unwrap();
     let spec = json!({"schedule": format!("{minute} 10 * * *"), "jobTemplate": {"spec": job("", json!({}))["spec"]}});
@@ -142,7 +142,7 @@ async fn replace_deletes_a_job_only_shortly_before_its_replacement_is_requested(
     world.sandbox.faults().install(slow_create("batch", "jobs", 6));
     world.pass(12).await;
     let deleted: Vec<&String> = names.iter().filter(|name| !has_started(&world, name, 1)).collect();
-    assert!((4..=12).contains(&deleted.len()), "{deleted:?}");
+    assert_eq!(deleted.len(), 4, "only the runs whose create is in flight have deleted a Job: {deleted:?}");
     let spared = names.iter().rfind(|name| !deleted.contains(name)).unwrap();
     edit(&world, spared, json!({"spec": {"suspend": true}})).await;
     world.pass(56).await;
