@@ -28,6 +28,8 @@ struct Checkout<'a, K: Reconciler> {
     state: Option<Box<K::State>>,
     /// When the reconcile started.
     started: WallTime,
+    /// See [`StepContext::keep_backoff`].
+    only_waits: bool,
     /// Once this is set, `Drop` has nothing left to do.
     ended: bool,
 }
@@ -36,7 +38,7 @@ impl<K: Reconciler> Engine<K> {
     /// Reconciles `key`. The caller must hold the key's guard from the work queue until this ends.
     pub(super) async fn reconcile_key(&self, key: &SharedKey<K>, permit: Permit) -> Outcome {
         let (queue, started) = (self.queue_of(key), self.clock.wall());
-        let mut checkout = Checkout { engine: self, queue, key, state: None, started, ended: false };
+        let mut checkout = Checkout { engine: self, queue, key, state: None, started, only_waits: false, ended: false };
         let end = AssertUnwindSafe(checkout.reconcile(permit)).catch_unwind().await;
         match end {
             Ok(Some(next)) => {
@@ -68,8 +70,10 @@ impl<K: Reconciler> Checkout<'_, K> {
         self.started = self.engine.clock.wall();
         self.state = state;
         let state = self.state.get_or_insert_with(|| Box::new(reconciler.new_state(self.key)));
-        let context = StepContext { now: self.started, permit, next_message };
-        Some(reconciler.step(self.key, state, mail, &context).await)
+        let context = StepContext { now: self.started, permit, next_message, only_waits: false.into() };
+        let next = reconciler.step(self.key, state, mail, &context).await;
+        self.only_waits = context.only_waits.into_inner();
+        Some(next)
     }
 
     fn end(&mut self, result: ReconcileResult, next: Next) {
@@ -102,10 +106,16 @@ impl<K: Reconciler> Checkout<'_, K> {
             // The due time had passed before the reconcile started. Keep backing off, to avoid a hot loop.
             Some(Duration::ZERO) if due <= Some(self.started) => self.queue.add_rate_limited(self.key.clone()),
             Some(wait) => {
-                self.queue.forget(self.key);
+                self.reset_backoff();
                 self.queue.add_after(self.key.clone(), wait);
             }
-            None => self.queue.forget(self.key),
+            None => self.reset_backoff(),
+        }
+    }
+
+    fn reset_backoff(&self) {
+        if !self.only_waits {
+            self.queue.forget(self.key);
         }
     }
 

@@ -5,6 +5,7 @@
 use std::fmt::{Debug, Display};
 use std::future::Future;
 use std::hash::Hash;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
@@ -85,6 +86,7 @@ pub struct StepContext {
     pub now: WallTime,
     pub(super) permit: Permit,
     pub(super) next_message: CancellationToken,
+    pub(super) only_waits: AtomicBool,
 }
 
 impl StepContext {
@@ -93,6 +95,12 @@ impl StepContext {
     /// reconciles that wait to write a status could keep the Jobs of other objects from being created.
     pub fn give_way(&self) {
         self.permit.move_to_background();
+    }
+
+    /// Declares that this reconcile has put off its work. [`Outcome::Done`] then leaves the key's backoff as it is,
+    /// because what failed before has not been tried again.
+    pub(crate) fn keep_backoff(&self) {
+        self.only_waits.store(true, Ordering::Relaxed);
     }
 
     /// Waits until a message has arrived for this actor since the reconcile began.

@@ -64,6 +64,9 @@ pub struct Memory {
     pub(super) back_off: Option<BackOff>,
     /// The failed Pods whose finish time was in the future when they were first seen.
     pub(super) ahead: AheadOfClock,
+    /// The Pods that consecutive turns at the scheduler have created without a failure. The slow start goes on from
+    /// there.
+    pub(super) created_in_turns: usize,
     /// Whether the caches can be relied on for this Job.
     cache_state: CacheState,
     /// When this process became the leader. Until then, another process may have worked on a Job that looks untouched

@@ -88,6 +88,8 @@ pub struct Step<'a> {
     first_sent: Option<WallTime>,
     /// The size of the next batch of creations.
     batch: usize,
+    /// Whether `allow_pods` has left some Pods to a later turn.
+    needs_another_turn: bool,
     /// The uids of the Pods that have the tracking finalizer.
     tracked: BTreeSet<Uid>,
     recorded: Recorded,
@@ -165,6 +167,7 @@ impl<'a> Step<'a> {
         now: WallTime,
     ) -> Self {
         let base = memory.newest(job, now);
+        let batch = memory.created_in_turns + 1;
         let mut step = Self {
             mandate,
             now: now.trunc_subsecs(0),
@@ -188,7 +191,8 @@ impl<'a> Step<'a> {
             terminating: 0,
             to_create: VecDeque::new(),
             first_sent: None,
-            batch: 1,
+            batch,
+            needs_another_turn: false,
             tracked: BTreeSet::new(),
             recorded: Recorded::default(),
             managing_error: None,
@@ -365,7 +369,9 @@ impl<'a> Step<'a> {
         if let Some(PodPlan::Create { pods, wait }) = &mut plan
             && let Some(allow_pods) = self.allow_pods
         {
-            pods.truncate(allow_pods(pods.len()));
+            let allowed = allow_pods(pods.len());
+            self.needs_another_turn = allowed < pods.len();
+            pods.truncate(allowed);
             if pods.is_empty() {
                 // A status would start the clock of `activeDeadlineSeconds`.
                 if !self.has_started() {
@@ -454,6 +460,7 @@ impl<'a> Step<'a> {
         let mut outcome = std::mem::take(&mut self.outcome);
         let later = self.counting_error.take().or(self.managing_error.take());
         outcome.error = outcome.error.or(later);
+        self.remember_slow_start(&outcome);
         outcome
     }
 

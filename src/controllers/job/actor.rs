@@ -222,6 +222,7 @@ impl Reconciler for BatchJobs {
         match &visit {
             Some(visit) if visit.is_turned_away() => {
                 state.waiting = pending;
+                context.keep_backoff();
                 // Nothing has been sent, so the exemption holds for the Job's turn.
                 if is_new {
                     self.shared.created.add(&job.uid);

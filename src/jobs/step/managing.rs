@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::super::call::{Action, Answer, CreationReason, StepError};
+use super::super::call::{Action, Answer, CreationReason, Outcome, StepError};
 use super::super::classify::{is_ready, replaces_only_ended};
 use super::super::conditions;
 use super::super::job_outcome::{JobOutcome, is_complete};
@@ -147,6 +147,18 @@ impl Step<'_> {
             self.todo.push_front(Stage::Create);
         }
         tasks
+    }
+
+    /// Lets the Job's next turn go on with the batch size that this one has reached. A failure resets it, or a full quota
+    /// would reject a whole batch in each retry.
+    pub(super) fn remember_slow_start(&mut self, outcome: &Outcome) {
+        let has_failed = outcome.error.is_some() || outcome.tally.pods_not_created > 0;
+        let is_last_turn = self.managed && !self.needs_another_turn;
+        if has_failed || is_last_turn {
+            self.memory.created_in_turns = 0;
+        } else {
+            self.memory.created_in_turns += outcome.tally.pods_created as usize;
+        }
     }
 
     pub(super) fn on_created(&mut self, answer: Answer) {

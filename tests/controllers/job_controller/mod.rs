@@ -12,5 +12,6 @@ mod nodes;
 mod policies;
 mod queues;
 mod scheduler;
+mod turns;
 mod with_cronjobs;
 mod world;

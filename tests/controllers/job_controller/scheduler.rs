@@ -22,14 +22,14 @@ use crate::request::request;
 const WAITING: &str = "cronjob_controller_jobs_waiting_for_scheduler";
 
 /// Handles 50 Pods of `default-scheduler` a second, as kube-scheduler does, by finding them unschedulable.
-struct Scheduler {
+pub(super) struct Scheduler {
     /// The namespace of each handled Pod, and how long it had waited.
     handled: Arc<Mutex<Vec<(String, Duration)>>>,
     _stop: DropGuard,
 }
 
 impl Scheduler {
-    fn start(world: &World) -> Self {
+    pub(super) fn start(world: &World) -> Self {
         let client = kube::Client::new(world.sandbox.service_without_faults("scheduler"), "default");
         let (handled, stop) = (Arc::<Mutex<Vec<_>>>::default(), CancellationToken::new());
         let (clock, log) = (world.clock.clone(), handled.clone());
@@ -61,7 +61,7 @@ impl Scheduler {
         Self { handled, _stop: stop.drop_guard() }
     }
 
-    fn handled(&self, namespace: &str) -> usize {
+    pub(super) fn handled(&self, namespace: &str) -> usize {
         self.handled.lock().unwrap().iter().filter(|(name, _)| name == namespace).count()
     }
 
@@ -72,7 +72,7 @@ impl Scheduler {
 }
 
 /// Creates `count` Jobs, with `spec` and `pod_spec` laid over minimal ones.
-async fn create_jobs(world: &World, namespace: &str, count: usize, spec: Value, pod_spec: Value) {
+pub(super) async fn create_jobs(world: &World, namespace: &str, count: usize, spec: Value, pod_spec: Value) {
     if namespace != "default" {
         let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
         world.request(Method::POST, "/api/v1/namespaces", &object).await.unwrap();
@@ -89,7 +89,7 @@ async fn create_plain_jobs(world: &World, namespace: &str, count: usize) {
     create_jobs(world, namespace, count, json!({}), json!({})).await;
 }
 
-fn pod_creates(world: &World) -> u64 {
+pub(super) fn pod_creates(world: &World) -> u64 {
     world.sandbox.requests().of(Verb::Create, "", "pods")
 }
 
