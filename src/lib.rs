@@ -44,5 +44,6 @@ pub mod schedule;
 mod schema;
 pub mod telemetry;
 mod util;
+mod waits;
 mod watchdog;
 pub mod workqueue;

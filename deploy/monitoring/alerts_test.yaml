@@ -3,6 +3,36 @@ rule_files:
   - alerts.yaml
 evaluation_interval: 1m
 tests:
+  - name: a queue that moves is not stuck, unlike a reconcile that hangs beside it or a queue that stands still
+    interval: 1m
+    input_series:
+      - series: 'workqueue_longest_running_processor_seconds{namespace="s", pod="moving", name="kubernetes-cronjob"}'
+        values: '0+60x10'
+      - series: 'engine_longest_stall_seconds{namespace="s", pod="moving", name="kubernetes-cronjob"}'
+        values: '1x10'
+      - series: 'api_request_wait_seconds_count{namespace="s", pod="moving", stage="response"}'
+        values: '0+120x10'
+      - series: 'workqueue_longest_running_processor_seconds{namespace="s", pod="hung", name="kubernetes-cronjob"}'
+        values: '0+60x10'
+      - series: 'engine_longest_stall_seconds{namespace="s", pod="hung", name="kubernetes-cronjob"}'
+        values: '0+60x10'
+      - series: 'api_request_wait_seconds_count{namespace="s", pod="hung", stage="response"}'
+        values: '0+120x10'
+      - series: 'workqueue_longest_running_processor_seconds{namespace="s", pod="still", name="kubernetes-cronjob"}'
+        values: '0+60x10'
+      - series: 'engine_longest_stall_seconds{namespace="s", pod="still", name="kubernetes-cronjob"}'
+        values: '0x10'
+      - series: 'api_request_wait_seconds_count{namespace="s", pod="still", stage="response"}'
+        values: '120x10'
+    promql_expr_test:
+      - expr: count by (pod) (ALERTS{alertstate="firing", alertname="CronJobControllerStuck"})
+        eval_time: 7m
+        exp_samples:
+          - labels: '{pod="hung"}'
+            value: 1
+          - labels: '{pod="still"}'
+            value: 1
+
   - name: silence when all is well, and for the errors of others
     interval: 1m
     input_series:

@@ -22,7 +22,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::Method;
 use kube::Client;
-use tokio::sync::Mutex;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -32,14 +31,16 @@ use super::exchange::exchange;
 use super::failure::{lease_timeout_failure, timeout_failure};
 use super::lanes::{Creating, Lanes, LoadSignal, Slot};
 use super::limit::{Concurrency, Limit};
-use super::metrics::{LaneMetrics, RequestMetrics};
+use super::metrics::RequestMetrics;
+use super::rate_limit::{RateLimit, RateLimiter};
 use super::ticket::{Lane, Ticket, Urgency, WindowUse, WriteKind};
+use super::trace::RequestTrace;
 use super::validity::Validity;
 use super::window::{Permit, Window};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Class, Needed};
-use crate::util::bucket::Bucket;
 use crate::util::lock;
+use crate::waits::Stage;
 
 /// The delay before the first retry if the response has no `Retry-After`. It doubles with each retry.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
@@ -49,12 +50,6 @@ pub(crate) const SHORTEST_WAIT: Duration = Duration::from_millis(100);
 
 /// The longest wait of a Job's deletion that has [`Ticket::send_by`], if its webhook is known to time out.
 const SLOW_WEBHOOK_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// A request that waits this long for the rate limit causes a warning.
-const LONG_WAIT: Duration = Duration::from_secs(10);
-
-/// The minimum interval between two such warnings.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Options of an [`ApiClient`].
 #[derive(Clone, Debug, PartialEq)]
@@ -82,15 +77,6 @@ impl Default for ApiClientOptions {
             host: String::new(),
         }
     }
-}
-
-/// A client-side rate limit.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct RateLimit {
-    /// The sustained number of requests per second. Must be positive.
-    pub qps: f64,
-    /// The number of requests that may be sent in a burst.
-    pub burst: u32,
 }
 
 /// A client of the API server. Cheap to clone; clones share lanes, limits and metrics.
@@ -154,7 +140,7 @@ impl ApiClient {
 
     /// Like [`Self::send`], for a request that `ticket` describes.
     pub(crate) async fn submit(&self, ticket: &Ticket<'_>, request: ApiRequest) -> Result<Bytes, ApiFailure> {
-        let sending = self.queue(ticket, request.is_write(), None).await?.send(request);
+        let sending = self.begin(ticket.clone(), None).queue(request.is_write()).await?.send(request);
         sending.await
     }
 
@@ -164,7 +150,7 @@ impl ApiClient {
     /// # Errors
     /// While the write gate is closed, a write fails as [withheld](ApiFailure::withheld).
     pub async fn turn<'a>(&'a self, urgency: &'a Urgency, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
-        self.queue(&urgency.clone().into(), is_write, None).await
+        self.begin(urgency.clone().into(), None).queue(is_write).await
     }
 
     /// The underlying client, for reads that must not delay other requests. They bypass the lanes and the rate limit,
@@ -173,31 +159,48 @@ impl ApiClient {
         &self.inner.client
     }
 
-    /// Like [`Self::turn`], for a request that `ticket` describes.
-    pub(super) async fn queue<'a>(
-        &'a self,
-        ticket: &Ticket<'a>,
-        is_write: bool,
-        handover: Option<&'a Handover>,
-    ) -> Result<Turn<'a>, ApiFailure> {
+    /// Records a wait that has taken place outside this client.
+    pub(crate) fn on_wait(&self, stage: Stage, waited: Duration) {
+        self.inner.metrics.on_wait(stage, waited);
+    }
+
+    /// Begins a request. It is boxed, because the futures of a reconcile pass it on by value.
+    pub(super) fn begin<'a>(&'a self, ticket: Ticket<'a>, handover: Option<&'a Handover>) -> Box<Pending<'a>> {
         let client = &*self.inner;
+        let trace = RequestTrace::new(&client.clock, &client.metrics, &ticket);
+        Box::new(Pending { client, ticket, handover, trace })
+    }
+}
+
+/// A request from its beginning until it has its response or is dropped.
+pub(super) struct Pending<'a> {
+    client: &'a Inner,
+    pub(super) ticket: Ticket<'a>,
+    handover: Option<&'a Handover>,
+    pub(super) trace: RequestTrace<'a>,
+}
+
+impl<'a> Pending<'a> {
+    /// See [`ApiClient::turn`].
+    pub(super) async fn queue(self: Box<Self>, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
+        let Self { client, ticket, handover, trace } = &*self;
         // The gate is checked before queueing too, so that a write that cannot be sent does not occupy a slot.
         client.pass_gate(is_write)?;
         let pass = handover.and_then(|handover| handover.take_for(ticket));
         let slot = match client.queue_timeout(ticket) {
-            _ if pass.is_some() => Box::pin(client.pass_lanes(ticket, pass)).await,
-            None => client.enter(ticket).await,
-            Some(limit) => Box::pin(timeout(limit, client.enter(ticket))).await.map_err(|_| ApiFailure::withdrawn())?,
+            _ if pass.is_some() => Box::pin(client.pass_lanes(ticket, trace, pass)).await,
+            None => client.enter(ticket, trace).await,
+            Some(limit) => {
+                Box::pin(timeout(limit, client.enter(ticket, trace))).await.map_err(|_| ApiFailure::withdrawn())?
+            }
         };
-        Ok(Turn { client, ticket: ticket.clone(), handover, slot })
+        Ok(Turn { pending: self, slot })
     }
 }
 
 /// A permit to send one request now. Dropping it releases the slot.
 pub struct Turn<'a> {
-    client: &'a Inner,
-    ticket: Ticket<'a>,
-    handover: Option<&'a Handover>,
+    pending: Box<Pending<'a>>,
     slot: Admitted,
 }
 
@@ -232,7 +235,12 @@ impl<'a> Turn<'a> {
     /// The same as [`ApiClient::send`].
     pub fn send(self, request: ApiRequest) -> BoxFuture<'a, Result<Bytes, ApiFailure>> {
         // Boxed, so that the futures of the requests that are still queued stay small.
-        Box::pin(self.client.send_with_retries(self.ticket, self.handover, request, self.slot))
+        Box::pin(self.pending.client.send_with_retries(self.pending, request, self.slot))
+    }
+
+    /// Releases the slot, so that the request can wait for something else and queue again.
+    pub(super) fn give_up(self) -> Box<Pending<'a>> {
+        self.pending
     }
 }
 
@@ -240,23 +248,23 @@ impl Inner {
     /// Sends `request`, and retries it while that is safe and the deadline allows it. Returns the last result.
     async fn send_with_retries(
         &self,
-        ticket: Ticket<'_>,
-        handover: Option<&Handover>,
+        pending: Box<Pending<'_>>,
         request: ApiRequest,
         slot: Admitted,
     ) -> Result<Bytes, ApiFailure> {
         let deadline = self.clock.mono() + self.options.deadline;
-        let mut result = self.attempt(&request, &ticket, handover, slot, deadline).await;
+        let mut result = self.attempt(&request, &pending, slot, deadline).await;
         for attempt in 0..self.options.retries {
             let Err(failure) = &result else { break };
             let Some(wait) = wait_before_retry(&request.method, failure, attempt) else { break };
             if self.clock.mono() + wait >= deadline {
                 break;
             }
+            pending.trace.enter(Stage::Retry);
             sleep(wait).await;
-            let Ok(slot) = timeout_at(deadline, self.enter(&ticket)).await else { break };
+            let Ok(slot) = timeout_at(deadline, self.enter(&pending.ticket, &pending.trace)).await else { break };
             self.metrics.on_retry(failure.code, &request.method, &self.options.host);
-            result = self.attempt(&request, &ticket, handover, slot, deadline).await;
+            result = self.attempt(&request, &pending, slot, deadline).await;
         }
         result
     }
@@ -274,50 +282,62 @@ impl Inner {
 
     /// Waits until the request may be sent. The branches are boxed, because thousands of requests wait in a burst and
     /// each needs only one of them.
-    async fn enter(&self, ticket: &Ticket<'_>) -> Admitted {
+    async fn enter(&self, ticket: &Ticket<'_>, trace: &RequestTrace<'_>) -> Admitted {
         match ticket.lane {
-            Lane::Status | Lane::Delete | Lane::Read => Box::pin(self.enter_or_promote(ticket)).await,
-            Lane::Create | Lane::Event => Box::pin(self.admit(ticket)).await,
+            Lane::Status | Lane::Delete | Lane::Read => Box::pin(self.enter_or_promote(ticket, trace)).await,
+            Lane::Create | Lane::Event => Box::pin(self.admit(ticket, trace)).await,
         }
     }
 
     /// Waits in the request's own lane, and moves it to the create lane once it is needed or has waited for
     /// [`LONGEST_WAIT`].
-    async fn enter_or_promote(&self, ticket: &Ticket<'_>) -> Admitted {
+    async fn enter_or_promote(&self, ticket: &Ticket<'_>, trace: &RequestTrace<'_>) -> Admitted {
         let promote_after = match ticket.needed {
             Needed::Now => Duration::ZERO,
             Needed::At(time) => self.clock.until(time).min(LONGEST_WAIT),
             Needed::WithinAMinute => LONGEST_WAIT,
         };
         if !promote_after.is_zero()
-            && let Ok(admitted) = timeout(promote_after, self.admit(ticket)).await
+            && let Ok(admitted) = timeout(promote_after, self.admit(ticket, trace)).await
         {
             return admitted;
         }
         let class = if ticket.class == Class::Other && ticket.window.is_some() { Class::Cleanup } else { ticket.class };
-        self.admit(&ticket.promoted(class)).await
+        self.admit(&ticket.promoted(class), trace).await
     }
 
     /// Passes the write window, the lanes and the rate limit. Cancel safe.
-    async fn admit(&self, ticket: &Ticket<'_>) -> Admitted {
+    async fn admit(&self, ticket: &Ticket<'_>, trace: &RequestTrace<'_>) -> Admitted {
         // Boxed, because most requests need neither the window nor a rate limit.
         let permit = match ticket.window {
-            Some(window) => Some(Box::pin(self.pass_window(window.kind(), ticket)).await),
+            Some(window) => {
+                trace.enter(Stage::WriteWindow);
+                Some(Box::pin(self.pass_window(window.kind(), ticket)).await)
+            }
             None => None,
         };
-        self.pass_lanes(ticket, permit).await
+        self.pass_lanes(ticket, trace, permit).await
     }
 
     /// Passes the lanes and the rate limit. Cancel safe.
-    async fn pass_lanes(&self, ticket: &Ticket<'_>, permit: Option<Box<WindowPass>>) -> Admitted {
+    async fn pass_lanes(
+        &self,
+        ticket: &Ticket<'_>,
+        trace: &RequestTrace<'_>,
+        permit: Option<Box<WindowPass>>,
+    ) -> Admitted {
         // Other namespaces may be waiting for a scarce permit, so its holder skips the backlog of its own namespace.
         let is_scarce = permit.as_ref().is_some_and(|pass| pass.permit.is_scarce());
         let first = is_scarce.then(|| ticket.promoted(Class::First));
         let ticket = first.as_ref().unwrap_or(ticket);
+        trace.enter(Stage::Lane);
         let slot = self.lanes.enter(ticket).await;
         match &self.rate {
             // A request that is about to be withdrawn takes no token.
-            Some(rate) if ticket.stands() => (Box::pin(rate.throttle(ticket, slot)).await, permit),
+            Some(rate) if ticket.stands() => {
+                trace.enter(Stage::RateLimit);
+                (Box::pin(rate.throttle(ticket, slot)).await, permit)
+            }
             _ => (slot, permit),
         }
     }
@@ -332,8 +352,7 @@ impl Inner {
     async fn attempt(
         &self,
         request: &ApiRequest,
-        ticket: &Ticket<'_>,
-        handover: Option<&Handover>,
+        Pending { ticket, handover, trace, .. }: &Pending<'_>,
         (slot, permit): Admitted,
         deadline: Instant,
     ) -> Result<Bytes, ApiFailure> {
@@ -342,12 +361,14 @@ impl Inner {
         if !ticket.stands() {
             return Err(ApiFailure::withdrawn());
         }
+        trace.on_sent(&request.uri);
         let response = self.await_response(request, gate_closes_at, deadline).await;
         let (signal, code) = match &response {
             Ok(Ok((code, _))) => (LoadSignal::Fine, *code),
             Ok(Err(failure)) => (load_signal(failure.code), failure.code),
             Err(_elapsed) => (LoadSignal::Unknown, 0),
         };
+        trace.on_response(code);
         slot.finish(signal);
         let took = self.clock.mono().saturating_duration_since(begun);
         match (permit, ticket.window, handover) {
@@ -421,56 +442,6 @@ fn wait_before_retry(method: &Method, failure: &ApiFailure, attempt: u32) -> Opt
         0 if method == Method::GET => Some(wait),
         500.. if method == Method::GET && failure.retry_after.is_some() => Some(wait),
         _ => None,
-    }
-}
-
-/// Enforces the client-side rate limit on requests that already have a slot.
-///
-/// Only nine requests compete for tokens at a time, and eight of those positions are reserved for namespaces that hold
-/// few of them. Otherwise the Job creates of a burst in one or several namespaces would starve the status writes of all
-/// other namespaces.
-struct RateLimiter {
-    clock: Clock,
-    waiters: Arc<Lanes>,
-    tokens: Mutex<Tokens>,
-}
-
-struct Tokens {
-    bucket: Bucket,
-    /// When the warning about throttling was last logged.
-    last_warning: Option<Instant>,
-}
-
-impl RateLimiter {
-    fn new(clock: &Clock, rate: RateLimit) -> Self {
-        let period = Duration::try_from_secs_f64(1.0 / rate.qps).unwrap_or(Duration::ZERO);
-        let waiters = Lanes::new(Limit::fixed(9).with_reserved(8), LaneMetrics::default());
-        let bucket = Bucket::new(clock, rate.burst, period);
-        Self { clock: clock.clone(), waiters, tokens: Mutex::new(Tokens { bucket, last_warning: None }) }
-    }
-
-    /// Waits for a token, and then returns `slot`.
-    async fn throttle(&self, ticket: &Ticket<'_>, slot: Slot) -> Slot {
-        let begun = self.clock.mono();
-        let _position = self.waiters.enter(ticket).await;
-        let mut tokens = self.tokens.lock().await;
-        while let Err(wait) = tokens.bucket.take() {
-            sleep(wait).await;
-        }
-        tokens.warn_if_throttled(begun, self.clock.mono());
-        slot
-    }
-}
-
-impl Tokens {
-    /// Warns, at most once a minute, if a request has waited for [`LONG_WAIT`] or more since `begun`.
-    fn warn_if_throttled(&mut self, begun: Instant, now: Instant) {
-        let waited = now - begun;
-        if waited >= LONG_WAIT && self.last_warning.is_none_or(|last_warning| now - last_warning >= WARNING_INTERVAL) {
-            self.last_warning = Some(now);
-            let waited_s = waited.as_secs();
-            tracing::warn!(waited_s, "requests are throttled by --kube-api-qps: runs start late, events may be lost");
-        }
     }
 }
 

@@ -9,7 +9,7 @@ use kube::client::Body;
 #[derive(Clone, Debug)]
 pub struct ApiRequest {
     pub(super) method: Method,
-    uri: Uri,
+    pub(super) uri: Uri,
     /// The `Content-Type` of the body.
     content: &'static str,
     body: Bytes,

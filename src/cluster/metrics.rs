@@ -13,9 +13,18 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
 use super::ticket::Lane;
+use crate::waits::Stage;
 
 /// client-go's buckets of request durations, in seconds.
 const DURATION_BUCKETS_S: [f64; 12] = [0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0];
+
+/// A wait in a queue can be much longer than a request.
+const WAIT_BUCKETS_S: [f64; 10] = [0.01, 0.1, 0.5, 1.0, 2.5, 10.0, 30.0, 60.0, 180.0, 600.0];
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct StageLabels {
+    stage: &'static str,
+}
 
 /// The labels of the request and retry counters.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -45,6 +54,7 @@ pub struct RequestMetrics {
     requests: Family<ResponseLabels, Counter>,
     durations: Family<LatencyLabels, Histogram, fn() -> Histogram>,
     retries: Family<ResponseLabels, Counter>,
+    waits: Family<StageLabels, Histogram, fn() -> Histogram>,
     pub(crate) lanes: LaneMetrics,
 }
 
@@ -54,6 +64,7 @@ impl Default for RequestMetrics {
             requests: Family::default(),
             durations: Family::new_with_constructor(|| Histogram::new(DURATION_BUCKETS_S)),
             retries: Family::default(),
+            waits: Family::new_with_constructor(|| Histogram::new(WAIT_BUCKETS_S)),
             lanes: LaneMetrics::default(),
         }
     }
@@ -83,6 +94,14 @@ impl RequestMetrics {
             "Number of request retries, by the status code that led to them, method, and host",
             metrics.retries.clone(),
         );
+        registry.register(
+            "api_request_wait_seconds",
+            "How long requests other than events waited, by stage",
+            metrics.waits.clone(),
+        );
+        for stage in Stage::ALL {
+            drop(metrics.waits.get_or_create(&StageLabels { stage: stage.as_str() }));
+        }
         metrics.lanes.register(registry);
         metrics
     }
@@ -92,6 +111,10 @@ impl RequestMetrics {
         self.requests.get_or_create(&response_labels(code, method, host)).inc();
         let labels = LatencyLabels { verb: method.to_string(), host: host.to_owned() };
         self.durations.get_or_create(&labels).observe(took.as_secs_f64());
+    }
+
+    pub(super) fn on_wait(&self, stage: Stage, waited: Duration) {
+        self.waits.get_or_create(&StageLabels { stage: stage.as_str() }).observe(waited.as_secs_f64());
     }
 
     /// Records a retry after a response with status `code`.

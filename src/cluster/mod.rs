@@ -17,6 +17,7 @@ pub mod lease;
 mod limit;
 mod metrics;
 mod objects;
+mod rate_limit;
 mod read_limit;
 pub mod reflector;
 mod reviews;
@@ -25,10 +26,11 @@ mod status;
 #[cfg(test)]
 mod testing;
 mod ticket;
+mod trace;
 mod validity;
 mod window;
 
-pub use api_client::{ApiClient, ApiClientOptions, RateLimit, Turn};
+pub use api_client::{ApiClient, ApiClientOptions, Turn};
 pub(crate) use api_client::{Handover, SHORTEST_WAIT};
 pub use api_request::ApiRequest;
 pub use events::{EventOptions, EventRecorder, EventTask, event_recorder};
@@ -37,6 +39,7 @@ pub use lease::{Election, ElectionError, Elector, ElectorSetup, LeaderMetrics, L
 pub use limit::Concurrency;
 pub use metrics::{EventMetrics, ReflectorMetrics, RequestMetrics};
 pub(crate) use objects::{JSON, Objects, Patch, Received};
+pub use rate_limit::RateLimit;
 pub(crate) use read_limit::ReadLimit;
 pub use reflector::store::Store;
 pub use reflector::{Cached, Change, Phase, Reflector, ReflectorHealth, ReflectorOptions, Sink};

@@ -149,12 +149,13 @@ impl<'a> Objects<'a> {
         if ticket.window.is_none() {
             ticket.window = verb.write_kind(resource).map(WindowUse::Own);
         }
+        let pending = api.begin(ticket, handover);
         async move {
             if let Some(limit) = read_limit {
-                let sending = Box::pin(limit.send(api, &ticket, verb.request(resource, Vec::new())?));
+                let sending = Box::pin(limit.send(pending, verb.request(resource, Vec::new())?));
                 return verb.check(resource, sending.await?);
             }
-            let sending = api.queue(&ticket, is_write, handover).await?.send(verb.request(resource, body()?)?);
+            let sending = pending.queue(is_write).await?.send(verb.request(resource, body()?)?);
             verb.check(resource, sending.await?)
         }
     }

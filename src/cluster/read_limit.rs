@@ -6,8 +6,10 @@ use bytes::Bytes;
 use dashmap::DashMap;
 use tokio::sync::Semaphore;
 
-use super::{ApiClient, ApiRequest, Ticket};
+use super::ApiRequest;
+use super::api_client::Pending;
 use crate::model::{ApiFailure, Class};
+use crate::waits::Stage;
 
 /// The limit for the whole process. It is low, so that hanging reads leave request slots for the runs even when the
 /// client's concurrency is at its minimum.
@@ -31,29 +33,28 @@ impl Default for ReadLimit {
 impl ReadLimit {
     /// Once it is needed, the read competes with the creates. That includes its wait for the namespace's permit, or
     /// an overloaded namespace would get only a few reads a minute.
-    pub(super) async fn send(
-        &self,
-        api: &ApiClient,
-        ticket: &Ticket<'_>,
-        read: ApiRequest,
-    ) -> Result<Bytes, ApiFailure> {
+    pub(super) async fn send(&self, pending: Box<Pending<'_>>, read: ApiRequest) -> Result<Bytes, ApiFailure> {
+        let name = pending.ticket.namespace.clone();
+        pending.trace.enter(Stage::ReadLimit);
         let new = || Arc::new(Semaphore::new(MOST_PER_NAMESPACE));
-        let namespace = self.namespaces.entry(ticket.namespace.clone()).or_insert_with(new).clone();
+        let namespace = self.namespaces.entry(name.clone()).or_insert_with(new).clone();
         let own_permit = namespace.acquire_owned().await;
-        let response = self.send_in_turn(api, ticket, read).await;
+        let response = self.send_in_turn(pending, read).await;
         drop(own_permit);
-        self.namespaces.remove_if(&ticket.namespace, |_, namespace| Arc::strong_count(namespace) == 1);
+        self.namespaces.remove_if(&name, |_, namespace| Arc::strong_count(namespace) == 1);
         response
     }
 
-    async fn send_in_turn(&self, api: &ApiClient, ticket: &Ticket<'_>, read: ApiRequest) -> Result<Bytes, ApiFailure> {
-        let turn = api.queue(ticket, false, None).await?;
+    async fn send_in_turn(&self, pending: Box<Pending<'_>>, read: ApiRequest) -> Result<Bytes, ApiFailure> {
+        let turn = pending.queue(false).await?;
         if let Ok(_permit) = self.in_flight.try_acquire() {
             return turn.send(read).await;
         }
         // The read has had its turn, so it does not queue again behind its namespace while it holds the permit.
-        drop(turn);
+        let mut pending = turn.give_up();
+        pending.ticket = pending.ticket.promoted(Class::First);
+        pending.trace.enter(Stage::ReadLimit);
         let _permit = self.in_flight.acquire().await;
-        api.submit(&ticket.promoted(Class::First), read).await
+        pending.queue(false).await?.send(read).await
     }
 }

@@ -10,6 +10,8 @@ pub(crate) type Check<'a> = &'a (dyn Fn() -> bool + Sync);
 /// How one request waits in the client.
 #[derive(Clone)]
 pub(crate) struct Ticket<'a> {
+    /// What the request is for, as the log shows it.
+    pub(crate) purpose: &'static str,
     /// Empty for a request about the whole cluster.
     pub(crate) namespace: Arc<str>,
     pub(crate) lane: Lane,
@@ -27,8 +29,9 @@ pub(crate) struct Ticket<'a> {
 
 impl Ticket<'_> {
     /// A request that goes last in its lane and is never withdrawn.
-    pub(crate) fn new(namespace: Arc<str>, lane: Lane) -> Self {
+    pub(crate) fn new(purpose: &'static str, namespace: Arc<str>, lane: Lane) -> Self {
         Self {
+            purpose,
             namespace,
             lane,
             class: Class::Other,
@@ -52,7 +55,7 @@ impl Ticket<'_> {
 
 impl From<Urgency> for Ticket<'_> {
     fn from(Urgency { lane, due, tenant }: Urgency) -> Self {
-        Self { class: due.map_or(Class::Other, Class::Start), ..Self::new(tenant, lane) }
+        Self { class: due.map_or(Class::Other, Class::Start), ..Self::new(lane.as_str(), tenant, lane) }
     }
 }
 

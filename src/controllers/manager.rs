@@ -127,6 +127,7 @@ impl Manager {
             queues: registry.register(workqueue::Metrics::register),
             runs: registry.register(|to| RunMetrics::register(to, clock.clone(), run_options.metrics_limit)),
             jobs: job_metrics(&registry, controllers),
+            late_runs: Arc::default(),
         };
         run_options.notifier.register(&registry);
         let leadership = candidate.as_ref().map(|candidate| candidate.elector.leadership());

@@ -22,6 +22,7 @@ mod exit;
 mod expiry;
 mod heartbeat;
 mod job;
+mod late_runs;
 mod leader_loop;
 pub(crate) mod managed_by;
 mod manager;
@@ -81,7 +82,7 @@ struct Deps {
     queues: Arc<crate::health::Queues>,
 }
 
-/// The metrics that controllers report to.
+/// The metrics and the shared log that controllers report to.
 #[derive(Clone)]
 struct Metrics {
     controllers: ControllerMetrics,
@@ -89,6 +90,7 @@ struct Metrics {
     queues: workqueue::Metrics,
     jobs: JobMetrics,
     runs: RunMetrics,
+    late_runs: Arc<late_runs::LateRuns>,
 }
 
 /// Settings for the controllers' concurrency, retries and shutdown, and for which Jobs they manage.

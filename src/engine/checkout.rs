@@ -11,6 +11,7 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use futures::FutureExt;
+use tracing::Instrument;
 
 use super::actors::SharedKey;
 use super::metrics::ReconcileResult;
@@ -18,6 +19,7 @@ use super::permits::Permit;
 use super::reconciler::{Next, Outcome, Reconciler, Retry, StepContext};
 use super::supervisor::Engine;
 use crate::model::WallTime;
+use crate::waits::{Progress, seconds_field};
 use crate::workqueue::Queue;
 
 /// The state of an actor while it is being reconciled.
@@ -39,7 +41,10 @@ impl<K: Reconciler> Engine<K> {
     pub(super) async fn reconcile_key(&self, key: &SharedKey<K>, permit: Permit) -> Outcome {
         let (queue, started) = (self.queue_of(key), self.clock.wall());
         let mut checkout = Checkout { engine: self, queue, key, state: None, started, only_waits: false, ended: false };
-        let end = AssertUnwindSafe(checkout.reconcile(permit)).catch_unwind().await;
+        let span = tracing::debug_span!("reconcile", controller = %self.name, object = %key);
+        let progress = Progress::new(self.clock.mono());
+        let _listed = self.running.add(progress.clone());
+        let end = AssertUnwindSafe(progress.follow(checkout.reconcile(permit)).instrument(span)).catch_unwind().await;
         match end {
             Ok(Some(next)) => {
                 checkout.end(next.outcome.into(), next);
@@ -73,6 +78,12 @@ impl<K: Reconciler> Checkout<'_, K> {
         let context = StepContext { now: self.started, permit, next_message, only_waits: false.into() };
         let next = reconciler.step(self.key, state, mail, &context).await;
         self.only_waits = context.only_waits.into_inner();
+        tracing::debug!(
+        outcome = ?next.outcome,
+        took_s = (self.engine.clock.wall() - self.started).to_std().ok().and_then(seconds_field),
+        next = next.due.map(tracing::field::debug),
+        "reconcile ended"
+        );
         Some(next)
     }
 

@@ -9,6 +9,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use super::reconciler::{Outcome, Retry};
+use super::stalls::Stalls;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Labels {
@@ -56,6 +57,7 @@ pub struct Metrics {
     panicked_folds: Family<Labels, Counter>,
     clock_jumps: Family<Labels, Counter>,
     overlaps: Family<Labels, Counter>,
+    stalls: Stalls,
 }
 
 impl Metrics {
@@ -67,7 +69,9 @@ impl Metrics {
             panicked_folds: Family::default(),
             clock_jumps: Family::default(),
             overlaps: Family::default(),
+            stalls: Stalls::default(),
         };
+        registry.register_collector(Box::new(metrics.stalls.clone()));
         registry.register("engine_actors", "Actors, one per object", metrics.actors.clone());
         registry.register("engine_steps", "Reconciles, by result", metrics.reconciles.clone());
         registry.register("engine_panicked_messages", "Messages that caused a panic", metrics.panicked_folds.clone());
@@ -105,6 +109,10 @@ pub struct EngineMetrics {
 }
 
 impl EngineMetrics {
+    pub(super) fn stalls(&self) -> &Stalls {
+        &self.families.stalls
+    }
+
     pub(super) fn set_actors(&self, actors: usize) {
         self.families.actors.get_or_create(&self.labels()).set(i64::try_from(actors).unwrap_or(i64::MAX));
     }

@@ -93,6 +93,7 @@ mod failover;
 mod metrics;
 mod permits;
 mod reconciler;
+mod stalls;
 mod supervisor;
 
 #[cfg(test)]

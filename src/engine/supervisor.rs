@@ -17,6 +17,7 @@ use super::metrics::EngineMetrics;
 use super::permits::{Permit, Permits};
 use super::reconciler::{Outcome, Reconciler, Retry, Wake};
 use super::stable_hash;
+use super::stalls::Running;
 use crate::clock::Clock;
 use crate::latest::Latest;
 use crate::workqueue::{self, Class, Guard, Queue, QueueMetrics, RateLimiterConfig};
@@ -88,6 +89,9 @@ pub struct Supervisor<K: Reconciler> {
 /// What the clones of a supervisor and its tasks share.
 pub(super) struct Engine<K: Reconciler> {
     pub(super) reconciler: K,
+    /// The name of the work queues, which is empty without their metrics.
+    pub(super) name: String,
+    pub(super) running: Arc<Running>,
     pub(super) clock: Clock,
     pub(super) actors: Actors<K>,
     /// One per shard.
@@ -141,7 +145,14 @@ impl<K: Reconciler> Supervisor<K> {
                 metrics: queue_metrics.as_ref().map(|(metrics, name)| -> QueueMetrics { metrics.queue(name) }),
             })
         };
+        let name = queue_metrics.as_ref().map(|(_, name)| name.clone()).unwrap_or_default();
+        let running = match &metrics {
+            Some(metrics) => metrics.stalls().of_queue(&name, &clock),
+            None => Running::new(&clock),
+        };
         let engine = Engine {
+            name,
+            running,
             reconciler,
             actors: Actors::new(metrics.clone()),
             queues: (0..shards).map(queue).collect(),

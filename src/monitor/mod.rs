@@ -11,6 +11,7 @@
 
 mod confirmation;
 mod gauges;
+mod hold;
 mod incident;
 mod logs;
 mod notification;
@@ -26,6 +27,7 @@ use chrono::TimeDelta;
 
 use self::confirmation::CacheTrust;
 pub(crate) use self::confirmation::{Confirmation, LiveObjects};
+use self::hold::AlertHold;
 pub(crate) use self::incident::announcements;
 pub(crate) use self::logs::LogRead;
 use self::logs::Logs;
@@ -114,6 +116,7 @@ pub(crate) struct MonitorSummary {
     pub(crate) revisit_at: Option<WallTime>,
     /// When the health may change. It also applies after a failed reconcile.
     pub(crate) assess_at: Option<WallTime>,
+    pub(crate) hold: Option<AlertHold>,
 }
 
 /// Monitors one CronJob for the duration of one reconcile.
@@ -124,12 +127,21 @@ pub(crate) struct Monitor<'a> {
     awaits_evidence: bool,
     /// `None` until the decision is made, and while the caches are unconfirmed.
     assessment: Option<Box<Assessment>>,
+    /// Why the incident was not updated.
+    hold: Option<AlertHold>,
     revisit_at: Option<WallTime>,
 }
 
 impl<'a> Monitor<'a> {
     pub(crate) fn begin(sources: &'a dyn Sources, state: &'a mut MonitorState, cronjob: &CronJobObject) -> Self {
-        Self { sources, state, awaits_evidence: sources.awaits_evidence(cronjob), assessment: None, revisit_at: None }
+        Self {
+            sources,
+            state,
+            awaits_evidence: sources.awaits_evidence(cronjob),
+            assessment: None,
+            hold: None,
+            revisit_at: None,
+        }
     }
 
     /// Asks for the logs of new failures, and again for those that could not be read. Call it before the reconcile
@@ -167,11 +179,17 @@ impl<'a> Monitor<'a> {
 
     fn assess_health(&mut self, handle: &mut HistoryHandle<'_, '_>) -> Vec<Effect> {
         let mut now = handle.now();
-        let Some(mut review) = self.review(handle, now) else { return Vec::new() };
+        let Some(mut review) = self.review(handle, now) else {
+            self.hold = Some(AlertHold::JobsNotSynced);
+            return Vec::new();
+        };
         let route = self.sources.route(handle.stored());
         match self.trust(handle, &review, &route) {
             CacheTrust::NotNeeded => {}
-            CacheTrust::Unconfirmed(effect) => return Vec::from_iter(effect),
+            CacheTrust::Unconfirmed(effect) => {
+                self.hold = Some(AlertHold::Unconfirmed);
+                return Vec::from_iter(effect);
+            }
             // Review again as of the confirmed time. Whatever has become due since then is left to the next reconcile,
             // which the review's timers trigger at once.
             CacheTrust::ConfirmedAsOf(time) => {
@@ -188,10 +206,13 @@ impl<'a> Monitor<'a> {
         self.revisit_at = review.revisit_at;
         incident::update_clocks(handle, &review.assessment);
         if self.awaits_evidence {
+            self.hold = Some(AlertHold::Evidence);
             if !route.0.is_empty() || handle.history().log.last_failure.is_some() {
                 review.assessment.look_again_at = Some(handle.time() + RECHECK_EVIDENCE_AFTER);
             }
-        } else if !review.is_ahead {
+        } else if review.is_ahead {
+            self.hold = Some(AlertHold::OutcomeNotFinal);
+        } else {
             self.update_incident(handle, &mut review.assessment, &route, now);
         }
         let store_at = self.record_deliveries(handle);
@@ -247,10 +268,12 @@ impl<'a> Monitor<'a> {
         let assessment = self.assessment.as_deref();
         let look_again_at = assessment.and_then(|assessment| assessment.look_again_at);
         let retry_at = self.state.logs().and_then(Logs::retry_at);
+        let unstored_until = incident::unstored_until(handle);
         MonitorSummary {
+            hold: self.hold.or(unstored_until.map(|_| AlertHold::NotStored)),
             gauges: assessment.map(|assessment| gauges::gauges(handle, assessment)),
             revisit_at: self.revisit_at,
-            assess_at: look_again_at.into_iter().chain(incident::unstored_until(handle)).chain(retry_at).min(),
+            assess_at: look_again_at.into_iter().chain(unstored_until).chain(retry_at).min(),
         }
     }
 }

@@ -5,6 +5,7 @@ mod controller;
 mod fault_guard;
 mod job_controller;
 mod job_simulation;
+mod log;
 #[path = "../support/request.rs"]
 mod request;
 #[path = "../support/setup.rs"]

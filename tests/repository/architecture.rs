@@ -40,6 +40,7 @@ const MODULES: &[Module] = &[
     Module { name: "util::lru", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "clock", may_use: &["model", "latest"], forbidden_crates: &KUBERNETES },
     Module { name: "util::bucket", may_use: &["clock"], forbidden_crates: &KUBERNETES },
+    Module { name: "waits", may_use: &[], forbidden_crates: &KUBERNETES },
     Module { name: "file", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "util::escape", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "schema", may_use: &[], forbidden_crates: &RUNTIMES },
@@ -104,12 +105,13 @@ const MODULES: &[Module] = &[
     Module { name: "jobs", may_use: &["model"], forbidden_crates: &RUNTIMES },
     Module {
         name: "engine",
-        may_use: &["workqueue", "clock", "latest", "model::WallTime"],
+        may_use: &["waits", "workqueue", "clock", "latest", "model::WallTime"],
         forbidden_crates: &KUBERNETES,
     },
     Module {
         name: "cluster",
         may_use: &[
+            "waits",
             "model",
             "latest",
             "util::lru",
@@ -146,6 +148,7 @@ const MODULES: &[Module] = &[
     Module {
         name: "controllers",
         may_use: &[
+            "waits",
             "cache",
             "model",
             "util::lru",

@@ -316,7 +316,7 @@ async fn limited_reads_that_wait_behind_their_namespace_delay_no_read_of_another
     let options = ApiClientOptions { rate: Some(RateLimit { qps: 3.0, burst: 8 }), ..Default::default() };
     let (client, limit) = (client(&server, options), ReadLimit::default());
     let read = async |namespace: &str| {
-        limit.send(&client, &urgency_in(namespace, Lane::Read).into(), request(Method::GET)).await.unwrap();
+        limit.send(client.begin(urgency_in(namespace, Lane::Read).into(), None), request(Method::GET)).await.unwrap();
     };
     let creates = join_all((0..300).map(|_| client.send(urgency_in("busy", Lane::Create), request(Method::POST))));
     let busy_reads = async {
@@ -338,7 +338,9 @@ async fn only_four_limited_reads_are_in_flight() {
     let (client, limit) = (client(&server, ApiClientOptions::default()), ReadLimit::default());
     let tickets: Vec<Ticket<'_>> = (0..12).map(|number| urgency_in(&number.to_string(), Lane::Read).into()).collect();
     let begun = Clock::system().mono();
-    let responses = join_all(tickets.iter().map(|ticket| limit.send(&client, ticket, request(Method::GET)))).await;
+    let responses =
+        join_all(tickets.iter().map(|ticket| limit.send(client.begin(ticket.clone(), None), request(Method::GET))))
+            .await;
     assert!(responses.iter().all(Result::is_ok));
     assert_eq!((Clock::system().mono() - begun).as_secs(), 30);
 }
@@ -350,7 +352,7 @@ async fn beside_its_creates_a_namespace_has_only_eight_status_writes_in_flight()
     let client = client(&server, ApiClientOptions::default());
     let create = async {
         let window = Some(WindowUse::Own(WriteKind::CreatePod));
-        let ticket = Ticket { class: Class::Pod, window, ..Ticket::new("busy".into(), Lane::Create) };
+        let ticket = Ticket { class: Class::Pod, window, ..Ticket::new("test", "busy".into(), Lane::Create) };
         client.submit(&ticket, request(Method::POST)).await.unwrap();
     };
     let statuses = |namespace| {

@@ -243,7 +243,7 @@ impl EventTask {
 /// Waits for the permit that lets one more event of `namespace` leave the backlog.
 fn request_permit(permits: Arc<Lanes>, namespace: Arc<str>) -> BoxFuture<'static, (Arc<str>, Slot)> {
     Box::pin(async move {
-        let permit = permits.enter(&Ticket::new(namespace.clone(), Lane::Event)).await;
+        let permit = permits.enter(&Ticket::new("write event", namespace.clone(), Lane::Event)).await;
         (namespace, permit)
     })
 }

@@ -166,7 +166,7 @@ impl Write {
     }
 
     fn ticket(&self) -> Ticket<'static> {
-        Ticket::new(self.event.namespace().into(), Lane::Event)
+        Ticket::new("write event", self.event.namespace().into(), Lane::Event)
     }
 }
 

@@ -14,7 +14,7 @@ fn lanes(limit: usize) -> Arc<Lanes> {
 }
 
 fn ticket(lane: Lane, tenant: &str) -> Ticket<'static> {
-    Ticket::new(tenant.into(), lane)
+    Ticket::new("test", tenant.into(), lane)
 }
 
 fn due(lane: Lane, second: i64) -> Ticket<'static> {

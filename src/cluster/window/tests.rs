@@ -42,7 +42,7 @@ async fn burst(
 ) -> (Duration, Duration) {
     let start = window.clock.mono();
     let writes = namespaces.cycle().take(count).map(async |namespace| {
-        let ticket = Ticket { has_deadline, ..Ticket::new(namespace.to_string().into(), Lane::Create) };
+        let ticket = Ticket { has_deadline, ..Ticket::new("test", namespace.to_string().into(), Lane::Create) };
         let permit = window.enter(kind, &ticket).await;
         let sent = window.clock.mono();
         let _worker = webhook.workers.acquire().await;

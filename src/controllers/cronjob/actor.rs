@@ -3,8 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-
-use chrono::TimeDelta;
+use std::time::Duration;
 
 use super::checks::breach_of;
 use super::coordination::TableCoordinator;
@@ -15,6 +14,7 @@ use super::shared::Shared;
 use crate::api::history_size;
 use crate::cluster::Handover;
 use crate::controllers::CronJobScope;
+use crate::controllers::late_runs::{LATE_AFTER, LateRun};
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::model::{Flavor, InvalidReason, Job, NewJob, ObjectKey, Role, WallTime};
@@ -25,6 +25,7 @@ use crate::reconcile::{
     ReconcileReport, ReconcileRequest, ReconcileResponse, WAKE_DELAY,
 };
 use crate::telemetry::{CROWD, CronMetrics};
+use crate::waits::Progress;
 
 /// The reconciler for all CronJobs of one API (Kubernetes' or Volcano's) during one leadership term.
 pub(super) struct CronJobs {
@@ -130,7 +131,7 @@ impl CronJobs {
                     let received = response.insert(shared.send(reconcile, request, &handover, engine).await);
                     match (request, &*received) {
                         (ReconcileRequest::CreateJob(new), ReconcileResponse::Job(Ok(job))) => {
-                            self.on_created(reconcile, new, job)
+                            self.on_created(reconcile, new, job, engine.now)
                         }
                         (_, ReconcileResponse::CronJob(Ok(live))) => {
                             started = started.max(live.status.last_schedule_time)
@@ -150,15 +151,39 @@ impl CronJobs {
         self.shared.reporter.report_events(reconcile.base(), &events);
     }
 
-    fn on_created(&self, reconcile: &Reconcile<'_>, new: &NewJob, job: &Job) {
+    fn on_created(&self, reconcile: &Reconcile<'_>, new: &NewJob, job: &Job, began: WallTime) {
         let shared = &*self.shared;
         if shared.calls.managed_by.is_own && shared.leadership.is_some() {
             shared.created_jobs.add(&job.uid);
         }
-        if new.request.is_none() && !reconcile.was_held_back(new.at) {
-            let lag = shared.clock.wall().signed_duration_since(reconcile.start_time(new.at));
-            shared.reporter.metrics().lag(lag.max(TimeDelta::zero()).to_std().unwrap_or_default());
+        if new.request.is_some() {
+            return;
         }
+        let now = shared.clock.wall();
+        let since = |time: WallTime| (now - time).to_std().unwrap_or_default();
+        let delay = since(reconcile.start_time(new.at));
+        if !reconcile.was_held_back(new.at) {
+            shared.reporter.metrics().lag(delay);
+        }
+        if delay > LATE_AFTER {
+            self.report_late(reconcile, new.at, delay, since(began));
+        }
+    }
+
+    /// Reports a run that has started after `delay`, of which this reconcile has taken `reconciling`.
+    fn report_late(&self, reconcile: &Reconcile<'_>, at: WallTime, delay: Duration, reconciling: Duration) {
+        let reporter = &self.shared.reporter;
+        let no_leader = delay.saturating_sub(self.failover.working_for(&self.shared));
+        reporter.late_runs.report(LateRun {
+            controller: reporter.controller,
+            cronjob: reconcile.base().key.clone(),
+            scheduled_time: at,
+            delay,
+            no_leader,
+            before_reconcile: delay.saturating_sub(no_leader + reconciling),
+            held_by: reconcile.held_by(at),
+            waits: Progress::current().map(|progress| progress.waits()).unwrap_or_default(),
+        });
     }
 
     /// Reports a request that violates an invariant of `checks`. The request is sent regardless.

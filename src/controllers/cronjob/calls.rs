@@ -48,15 +48,23 @@ impl Calls {
 
     /// Describes how a request of a reconcile waits in the client.
     fn ticket<'a>(&self, request: &ReconcileRequest, priority: &Priority, check: Option<Check<'a>>) -> Ticket<'a> {
-        let (key, lane, upkeep) = match request {
-            ReconcileRequest::GetCronJob { key } => (key, Lane::Read, Class::CronJobStatus),
-            ReconcileRequest::GetJob { key } => (key, Lane::Read, Class::Cleanup),
-            ReconcileRequest::CreateJob(new) => (&new.cronjob.key, Lane::Create, Class::Cleanup),
-            ReconcileRequest::DeleteJob { key, .. } => (key, Lane::Delete, Class::Cleanup),
-            ReconcileRequest::PatchStatus { base, .. } => (&base.key, Lane::Status, Class::CronJobStatus),
-            ReconcileRequest::PatchHistory { base, .. } => (&base.key, Lane::Delete, Class::CronJobStatus),
+        let (purpose, key, lane, upkeep) = match request {
+            ReconcileRequest::GetCronJob { key } => ("read CronJob", key, Lane::Read, Class::CronJobStatus),
+            ReconcileRequest::GetJob { key } => ("read Job", key, Lane::Read, Class::Cleanup),
+            ReconcileRequest::CreateJob(new) => ("create Job", &new.cronjob.key, Lane::Create, Class::Cleanup),
+            ReconcileRequest::DeleteJob { key, .. } if priority.precedes_create => {
+                ("delete replaced Job", key, Lane::Delete, Class::Cleanup)
+            }
+            ReconcileRequest::DeleteJob { key, .. } => ("delete Job", key, Lane::Delete, Class::Cleanup),
+            ReconcileRequest::PatchStatus { base, .. } => {
+                ("write CronJob status", &base.key, Lane::Status, Class::CronJobStatus)
+            }
+            ReconcileRequest::PatchHistory { base, .. } => {
+                ("write history", &base.key, Lane::Delete, Class::CronJobStatus)
+            }
         };
         Ticket {
+            purpose,
             namespace: key.namespace.clone(),
             lane,
             class: priority.class.unwrap_or(upkeep),
@@ -110,15 +118,17 @@ impl Calls {
 
     /// The current `resourceVersion` of the CronJob list.
     pub(super) async fn cronjobs_version(&self, namespace: Option<&str>) -> Result<Box<str>, ApiFailure> {
-        self.cronjobs(Ticket::new(namespace.unwrap_or_default().into(), Lane::Read)).version(namespace).await
+        self.cronjobs(Ticket::new("check cache after failover", namespace.unwrap_or_default().into(), Lane::Read))
+            .version(namespace)
+            .await
     }
 
     pub(super) async fn read_cronjob(&self, key: &ObjectKey) -> Result<Arc<CronJobObject>, ApiFailure> {
-        cronjob(self.cronjobs(Ticket::new(key.namespace.clone(), Lane::Read)).get(key).await)
+        cronjob(self.cronjobs(Ticket::new("read CronJob", key.namespace.clone(), Lane::Read)).get(key).await)
     }
 
     pub(super) async fn read_job(&self, key: &ObjectKey) -> Result<JobObject, ApiFailure> {
-        self.jobs(Ticket::new(key.namespace.clone(), Lane::Read))
+        self.jobs(Ticket::new("read Job", key.namespace.clone(), Lane::Read))
             .get(key)
             .await?
             .decode(|text| decode_job_object(self.flavor, text))
@@ -148,7 +158,7 @@ impl Calls {
     /// keeps the Job itself.
     pub(super) async fn delete_in_foreground(&self, job: &Job) -> Result<(), ApiFailure> {
         let lane = if job.scheduled_time.is_some() { Lane::Create } else { Lane::Delete };
-        let jobs = self.jobs(for_run_of(job, lane));
+        let jobs = self.jobs(for_run_of(job, "stop Pods of deleted Job", lane));
         match jobs.delete(&job.key, || delete_body(job.uid.as_str(), Some("Foreground"))).await {
             Err(failure) if !failure.is_not_found() && !failure.is_other_uid() => Err(failure),
             _ => Ok(()),
@@ -158,7 +168,10 @@ impl Calls {
     pub(super) async fn remove_finalizer(&self, job: &JobObject) -> Result<(), ApiFailure> {
         // The Pods of a replaced Job keep running until the Job is gone, so that patch is as urgent as a creation.
         let lane = if job.finish.is_none() { Lane::Create } else { Lane::Delete };
-        self.jobs(for_run_of(job, lane)).patch(&job.key, Patch::Json, || finalizer_patch(job)).await.map(drop)
+        self.jobs(for_run_of(job, "remove Job finalizer", lane))
+            .patch(&job.key, Patch::Json, || finalizer_patch(job))
+            .await
+            .map(drop)
     }
 
     /// Lists the Jobs that have the pool label, skipping those that cannot be decoded.
@@ -168,7 +181,7 @@ impl Calls {
             jobs.extend(decode_job_object(self.flavor, text));
             Ok(())
         };
-        let ticket = Ticket::new(namespace.unwrap_or_default().into(), Lane::Create);
+        let ticket = Ticket::new("list Jobs of pools", namespace.unwrap_or_default().into(), Lane::Create);
         self.jobs(Ticket { class: Class::First, ..ticket }).list(namespace, POOL_LABEL, visit).await?;
         Ok(jobs)
     }
@@ -183,7 +196,7 @@ impl Calls {
             events.extend(StoredEvent::decode(text));
             Ok(())
         };
-        let ticket = Ticket::new(job.key.namespace.clone(), Lane::Read);
+        let ticket = Ticket::new("list events of PodGroup", job.key.namespace.clone(), Lane::Read);
         let objects = self.api.objects(ResourceKind::Events, ticket).limited_by(limit);
         objects.list(Some(&job.key.namespace), &StoredEvent::about_pod_group_of(job), visit).await?;
         Ok(events)
@@ -197,12 +210,16 @@ impl Calls {
 /// A read that is needed goes after the creates of its namespace, but ahead of the status writes that pile up under
 /// overload.
 fn for_report(key: &ObjectKey, needed_at: WallTime) -> Ticket<'static> {
-    Ticket { class: Class::Cleanup, needed: Needed::At(needed_at), ..Ticket::new(key.namespace.clone(), Lane::Read) }
+    Ticket {
+        class: Class::Cleanup,
+        needed: Needed::At(needed_at),
+        ..Ticket::new("confirm report", key.namespace.clone(), Lane::Read)
+    }
 }
 
-fn for_run_of(job: &Job, lane: Lane) -> Ticket<'static> {
+fn for_run_of(job: &Job, purpose: &'static str, lane: Lane) -> Ticket<'static> {
     let class = job.scheduled_time.map_or(Class::Other, Class::Start);
-    Ticket { class, ..Ticket::new(job.key.namespace.clone(), lane) }
+    Ticket { class, ..Ticket::new(purpose, job.key.namespace.clone(), lane) }
 }
 
 fn cronjob(received: Result<Received, ApiFailure>) -> Result<Arc<CronJobObject>, ApiFailure> {

@@ -3,6 +3,7 @@
 
 use std::cmp::Ordering;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
@@ -17,6 +18,8 @@ pub(super) struct FailoverState {
     /// When this replica became the leader. It is unset without leader election. The time is monotonic, because the
     /// wall clock may have been wrong then.
     at: OnceLock<Instant>,
+    /// When the workers of this term started, with or without leader election.
+    workers_started: OnceLock<Instant>,
     /// The `resourceVersion` of the CronJob list after the failover.
     version: OnceLock<Box<str>>,
 }
@@ -24,6 +27,16 @@ pub(super) struct FailoverState {
 impl FailoverState {
     pub(super) fn begin(&self, shared: &Shared) {
         self.at.get_or_init(|| shared.clock.mono());
+    }
+
+    pub(super) fn on_workers_started(&self, shared: &Shared) {
+        self.workers_started.get_or_init(|| shared.clock.mono());
+    }
+
+    /// For how much wall time this replica has been starting runs.
+    pub(super) fn working_for(&self, shared: &Shared) -> Duration {
+        let Some(since) = self.workers_started.get() else { return Duration::ZERO };
+        shared.clock.mono().saturating_duration_since(*since).saturating_mul(shared.clock.speed())
     }
 
     /// Fetches the current `resourceVersion` of the CronJob list. Once the cache has reached it, the reconciles need

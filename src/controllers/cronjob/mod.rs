@@ -32,7 +32,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use dashmap::DashSet;
 use futures::FutureExt;
-use futures::future::{BoxFuture, join};
+use futures::future::{BoxFuture, join3};
 
 use self::actor::{CronJobs, Message};
 pub(super) use self::calls::Calls;
@@ -143,11 +143,12 @@ impl Controller for CronJobController {
         let WatchHandler { shared, queue, .. } = &self.handler;
         let catch_up = async move {
             begin.await;
+            queue.supervisor().reconciler().failover.on_workers_started(shared);
             shared.jobs.store.list().iter().for_each(|job| self.handler.check_finalizer(job));
             queue.supervisor().reconciler().failover.fetch_version(shared).await;
         };
         let enqueue = |key| queue.send(key, Message::Changed(Wake::Now));
-        join(catch_up, coordination::lead(shared, enqueue)).map(drop).boxed()
+        join3(catch_up, coordination::lead(shared, enqueue), shared.reporter.late_runs.summarize()).map(drop).boxed()
     }
 
     fn end_term(&self) {

@@ -81,7 +81,7 @@ impl Permissions {
             resource.access_review("patch", namespace),
         )
         .ok()?;
-        let ticket = Ticket { class: Class::First, ..Ticket::new("".into(), Lane::Create) };
+        let ticket = Ticket { class: Class::First, ..Ticket::new("check permission", "".into(), Lane::Create) };
         let response = self.api.submit(&ticket, request).await;
         let response =
             response.inspect_err(|error| tracing::warn!(%resource, %error, "cannot check a permission")).ok()?;

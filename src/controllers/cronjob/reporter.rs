@@ -1,8 +1,11 @@
 //! The events, metrics and log lines of a CronJob controller.
 
+use std::sync::Arc;
+
 use chrono::TimeDelta;
 
 use crate::api::{rfc3339, wire};
+use crate::controllers::late_runs::LateRuns;
 use crate::controllers::object_recorder::ObjectRecorder;
 use crate::controllers::{CronJobScope, Deps, Registration};
 use crate::model::{
@@ -17,12 +20,13 @@ use crate::telemetry::{Breach, CronMetrics, RunMetrics};
 /// Emits the events, metrics and log lines of one CronJob controller. It is cheap to clone.
 #[derive(Clone)]
 pub(super) struct Reporter {
-    controller: &'static str,
+    pub(super) controller: &'static str,
     flavor: Flavor,
     recorder: ObjectRecorder,
     job_recorder: ObjectRecorder,
     metrics: CronMetrics,
     runs: RunMetrics,
+    pub(super) late_runs: Arc<LateRuns>,
 }
 
 impl Reporter {
@@ -37,7 +41,15 @@ impl Reporter {
         let job_recorder = ObjectRecorder::new(controller, component, (wire(flavor).api_version, "Job"), deps);
         let runs = deps.metrics.runs.clone();
         runs.add_controller(controller);
-        Self { controller, flavor, recorder, job_recorder, runs, metrics: deps.metrics.controllers.cron(controller) }
+        Self {
+            controller,
+            flavor,
+            recorder,
+            job_recorder,
+            runs,
+            late_runs: deps.metrics.late_runs.clone(),
+            metrics: deps.metrics.controllers.cron(controller),
+        }
     }
 
     pub(super) fn metrics(&self) -> &CronMetrics {

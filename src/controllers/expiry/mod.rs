@@ -42,8 +42,8 @@ impl ExpiredJobs {
     /// # Errors
     /// The GET or the DELETE failed.
     async fn delete(&self, cached: &BatchJob) -> Result<Option<WallTime>, ApiFailure> {
-        let ticket = || Ticket::new(cached.key.namespace.clone(), Lane::Delete);
-        let live = match self.calls.read(ticket(), &cached.key).await {
+        let ticket = |purpose| Ticket::new(purpose, cached.key.namespace.clone(), Lane::Delete);
+        let live = match self.calls.read(ticket("read expired Job"), &cached.key).await {
             Err(failure) if failure.is_not_found() => return Ok(None),
             live => live?,
         };
@@ -53,7 +53,7 @@ impl ExpiredJobs {
         match due(&live) {
             Some(at) if at <= self.clock.wall() => {
                 let body = || delete_body(live.uid.as_str(), Some("Foreground"));
-                match self.calls.jobs(ticket()).delete(&cached.key, body).await {
+                match self.calls.jobs(ticket("delete expired Job")).delete(&cached.key, body).await {
                     Ok(()) => {}
                     // The Job is already deleted, and another one may have taken its name.
                     Err(failure) if failure.is_not_found() || failure.is_other_uid() => return Ok(None),

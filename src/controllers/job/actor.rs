@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use chrono::{SubsecRound, TimeDelta};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use tokio::time::Instant;
 
 use super::calls::Calls;
 use super::shared::Shared;
@@ -44,6 +45,8 @@ pub(super) struct JobState {
     memory: Memory,
     /// The Job's entry in the backlog of its CronJob, while it waits for its turn at the scheduler.
     waiting: Option<Box<PendingReconcile>>,
+    /// When that wait began.
+    waiting_since: Option<Instant>,
 }
 
 /// What one reconcile sends its requests through.
@@ -108,6 +111,20 @@ impl BatchJobs {
                 visit.on_created(pod, &self.shared.pods);
             }
             reconcile.answer(index, response);
+        }
+    }
+
+    /// Reports the end and the beginning of a wait for the scheduler, after a reconcile that has `begun` at that time.
+    fn report_turn(&self, visit: &Visit<'_>, state: &mut JobState, begun: Instant) {
+        if visit.has_turn() {
+            let since = state.waiting_since.take().unwrap_or(begun);
+            self.shared.calls.on_turn(begun.saturating_duration_since(since));
+        }
+        if !visit.lacks_pods() {
+            state.waiting_since = None;
+        } else if state.waiting_since.is_none() {
+            tracing::debug!("Job waits for room at the scheduler");
+            state.waiting_since = Some(self.shared.clock.mono());
         }
     }
 
@@ -230,6 +247,9 @@ impl Reconciler for BatchJobs {
             }
             Some(visit) if visit.lacks_pods() => state.waiting = self.shared.add_to_backlog(key),
             _ => {}
+        }
+        if let Some(visit) = &visit {
+            self.report_turn(visit, state, begun);
         }
         self.shared.reporter.report(&job, &outcome, self.shared.clock.mono().saturating_duration_since(begun));
         next_of(&outcome, context.now)

@@ -2,6 +2,7 @@
 
 use std::borrow::Borrow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use chrono::TimeDelta;
 
@@ -13,6 +14,7 @@ use crate::cache::CachedPod;
 use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, Ticket};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
 use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Class, Flavor, LabelSelector, Needed, ObjectKey, WallTime};
+use crate::waits::{Stage, seconds_field};
 
 /// The create of a Job that must start within this time goes ahead of those of Pods.
 const NEAR_DEADLINE: TimeDelta = TimeDelta::minutes(1);
@@ -50,6 +52,12 @@ impl Calls {
         self.api.objects(ResourceKind::Pods, ticket)
     }
 
+    /// Reports how long a Job has waited for a turn at the scheduler.
+    pub(super) fn on_turn(&self, waited: Duration) {
+        tracing::debug!(scheduler_s = seconds_field(waited), "Job has had its turn at the scheduler");
+        self.api.on_wait(Stage::Scheduler, waited);
+    }
+
     pub(super) fn is_stopping(&self) -> bool {
         self.api.is_stopping()
     }
@@ -59,19 +67,19 @@ impl Calls {
     /// `check` is asked before a Pod is created, and before a surplus Pod loses its finalizer, which commits to its
     /// deletion. Every other deletion follows from an outcome of the Job that is final.
     pub(super) fn ticket<'a>(&self, call: &Call, check: Option<Check<'a>>) -> Ticket<'a> {
-        let (namespace, lane, check) = match call {
-            Call::GetJob { key } => (&key.namespace, Lane::Create, None),
-            Call::ListPods { namespace, .. } => (namespace, Lane::Create, None),
-            Call::CreatePod { job, .. } => (&job.key.namespace, Lane::Create, check),
+        let (purpose, namespace, lane, check) = match call {
+            Call::GetJob { key } => ("read Job", &key.namespace, Lane::Create, None),
+            Call::ListPods { namespace, .. } => ("list Pods", namespace, Lane::Create, None),
+            Call::CreatePod { job, .. } => ("create Pod", &job.key.namespace, Lane::Create, check),
             Call::PatchPod { key, patch: PodPatch::Untrack { version: Some(_), .. } } => {
-                (&key.namespace, Lane::Status, check)
+                ("remove finalizer of surplus Pod", &key.namespace, Lane::Status, check)
             }
-            Call::PatchPod { key, .. } => (&key.namespace, Lane::Status, None),
-            Call::DeletePod { key, .. } => (&key.namespace, Lane::Delete, None),
-            Call::PatchStatus { base, .. } => (&base.key.namespace, Lane::Status, None),
+            Call::PatchPod { key, .. } => ("patch Pod finalizer or owner", &key.namespace, Lane::Status, None),
+            Call::DeletePod { key, .. } => ("delete Pod", &key.namespace, Lane::Delete, None),
+            Call::PatchStatus { base, .. } => ("write Job status", &base.key.namespace, Lane::Status, None),
         };
         let class = if lane == Lane::Create { self.pod_class } else { Class::Other };
-        Ticket { class, needed: self.needed, check, ..Ticket::new(namespace.clone(), lane) }
+        Ticket { class, needed: self.needed, check, ..Ticket::new(purpose, namespace.clone(), lane) }
     }
 
     /// Sends one call.
@@ -134,7 +142,7 @@ impl Calls {
     /// Deletes `pod` unless it has changed, as it does when it is orphaned or gets another owner.
     pub(super) async fn delete_if_unchanged(&self, pod: &CachedPod) -> Result<(), ApiFailure> {
         let body = || delete_unchanged_body(pod.uid(), pod.resource_version());
-        let ticket = Ticket::new(pod.key().namespace.clone(), Lane::Delete);
+        let ticket = Ticket::new("delete Pod of deleted Job", pod.key().namespace.clone(), Lane::Delete);
         match self.pods(ticket).delete(pod.key(), body).await {
             Err(failure) if !failure.is_not_found() && !failure.is_conflict() => Err(failure),
             _ => Ok(()),

@@ -109,7 +109,7 @@ impl Orphans {
                 jobs::Orphan::Unless { job, uid } => match checked.get(&uid) {
                     Some(known) => *known,
                     None => {
-                        let ticket = Ticket::new(job.namespace.clone(), Lane::Status);
+                        let ticket = Ticket::new("read Job of orphaned Pod", job.namespace.clone(), Lane::Status);
                         let live = self.shared.calls.read(ticket, &job).await;
                         let is_gone = is_gone(&uid, Answer::Job(live))?;
                         if is_gone {

@@ -177,6 +177,11 @@ impl Visit<'_> {
         });
     }
 
+    /// Whether the Job has been allowed to create Pods.
+    pub(super) fn has_turn(&self) -> bool {
+        self.request.lock().as_ref().is_some_and(|request| request.allowed > 0)
+    }
+
     /// Whether the Job has been given no Pod, and will wait for a turn.
     pub(super) fn is_turned_away(&self) -> bool {
         self.request.lock().as_ref().is_some_and(|request| request.allowed == 0)

@@ -259,6 +259,18 @@ impl<'a> Reconcile<'a> {
         reasons.into_iter().any(|reason| self.state.memory.runs.was_blocked(at, reason))
     }
 
+    /// Everything that has kept the run from starting.
+    pub(crate) fn held_by(&self, at: WallTime) -> Vec<Reason> {
+        use Reason::*;
+        // A hold is recorded only for the first run that it affects, and the previous leader's waits only in the history.
+        let stored = self.state.history().scheduling.blocked.as_ref().map(|blocked| blocked.cause.reason);
+        let lasting = stored.filter(|reason| reason.is_hold() || reason.is_wait());
+        let mut reasons =
+            vec![Suspended, InvalidAnnotation, Dependency, Backlog, Forbid, MaxActive, Pool, NameTaken, CreateFailed];
+        reasons.retain(|reason| lasting == Some(*reason) || self.state.memory.runs.was_blocked(at, *reason));
+        reasons
+    }
+
     /// When the run scheduled at `at` is meant to start, which is later than `at` if the CronJob has jitter.
     pub(crate) fn start_time(&self, at: WallTime) -> WallTime {
         self.state.start_time(at)

@@ -13,5 +13,6 @@ mod policies;
 mod queues;
 mod scheduler;
 mod turns;
+mod waits;
 mod with_cronjobs;
 mod world;

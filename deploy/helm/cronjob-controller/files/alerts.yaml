@@ -34,13 +34,18 @@ groups:
           description: Two installations work on the same CronJobs, or a scrape is stale. A run starts twice only if its first Job is gone already; status and events are written twice.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollertwoleaders
       - alert: CronJobControllerStuck
-        expr: max by (namespace, pod, name) (workqueue_longest_running_processor_seconds{name=~"(kubernetes|volcano)-.*"}) > 180
+        expr: |
+          max by (namespace, pod, name) (engine_longest_stall_seconds{name=~"(kubernetes|volcano)-.*"}) > 180
+          or (
+            max by (namespace, pod, name) (workqueue_longest_running_processor_seconds{name=~"(kubernetes|volcano)-.*"}) > 180
+            unless on (namespace, pod) rate(api_request_wait_seconds_count{stage="response"}[3m]) > 0
+          )
         for: 2m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.name }} has been reconciling one object for {{ $value | humanizeDuration }}."
-          description: A reconcile normally takes milliseconds. This one is waiting for a slow API server, or is stuck.
+          description: A reconcile normally takes milliseconds. This one makes no progress, or waits in a queue of requests that does not move.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobcontrollerstuck
       - alert: CronJobControllerApiErrors
         expr: |

@@ -130,6 +130,14 @@ impl Shared {
     /// Exports the CronJob's gauges after a reconcile. If its health is unknown, the previous values stay.
     pub(super) fn export(&self, monitor: &Monitor<'_>, handle: &mut HistoryHandle<'_, '_>) -> MonitorSummary {
         let mut summary = monitor.summary(handle);
+        if let Some(hold) = summary.hold {
+            let recheck_at = summary.revisit_at.into_iter().chain(summary.assess_at).min();
+            tracing::debug!(
+                reason = hold.as_str(),
+                recheck_at = recheck_at.map(tracing::field::debug),
+                "alerts are held"
+            );
+        }
         let cronjob = handle.stored();
         if !handle.is_followed() || !self.options.metrics.selects(cronjob.metrics) {
             self.reporter.set_health(&cronjob.key, None);

@@ -102,3 +102,19 @@ async fn an_upgrade_from_0_4_neither_repeats_nor_loses_an_incident() {
         scene.end().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_debug_log_says_why_an_alert_is_held() {
+    let log = crate::log::Log::capture();
+    let scene = Scene::new(Mode::Adopted, BATCH, failing(BATCH, DAILY)).await;
+    scene.until("08:00:01").await;
+    scene.fail_writes(503);
+    scene.until("08:00:40").await;
+    assert_eq!(scene.chat().len(), 0);
+    let held = log.lines("alerts are held").pop().unwrap();
+    assert_eq!(
+        [&held["span"]["object"], &held["reason"]],
+        ["default/c", "the incident is not stored in the history yet"]
+    );
+    scene.end().await;
+}
