@@ -15,6 +15,8 @@ use crate::model::{CauseKey, Flavor, Notification, ObjectKey, WallTime};
 pub(super) const LARGE_FROM: usize = 5;
 /// This many different causes of an outbreak are reported at once.
 const PROMPT_CAUSES: usize = 5;
+/// For this many of them the intervals start again, as when production follows staging. More suggest one wide outage.
+const SEPARATE_OUTAGES: usize = 2;
 /// The minutes between the updates about new problems. The last value repeats.
 const SPREAD_MINUTES: &[u64] = &[2, 8, 30, 60];
 /// The same for lapses, of which a receiver must hear within ten minutes.
@@ -210,6 +212,13 @@ impl Outbreak {
         }
     }
 
+    /// Makes the next intervals as long as the last, because their update has not been delivered.
+    pub(super) fn repeat_intervals(&mut self) {
+        for pace in [&mut self.spread, &mut self.recovery] {
+            pace.intervals = pace.intervals.saturating_sub(1);
+        }
+    }
+
     /// Releases the news of the `waiting` members, and starts the intervals until the next update.
     pub(super) fn release(&mut self, waiting: &[MemberId], now: Instant) {
         let (mut has_problem, mut recovering) = (false, Vec::new());
@@ -219,8 +228,9 @@ impl Outbreak {
             member.turn = if is_prompt { Turn::First } else { Turn::Released };
             if is_prompt {
                 self.told.push(member.cause.clone());
-                // Its further victims are reported as soon as those of any new outage.
-                self.spread = Pace::default();
+                if self.told.len() <= SEPARATE_OUTAGES {
+                    self.spread = Pace::default();
+                }
             }
             if member.condition.has_ended() {
                 recovering.push(member.cause.clone());

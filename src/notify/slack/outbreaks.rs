@@ -9,6 +9,7 @@ use std::time::Duration;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::time::Instant;
 
+use super::MAX_POSTPONED;
 use super::likeness::Likeness;
 use super::outbreak::{Condition, LARGE_FROM, Member, MemberId, Outbreak, Turn, id_of};
 use super::report::Report;
@@ -142,7 +143,7 @@ impl Outbreaks {
         Some(if queued == hold.notifications { hold.until } else { hold.planned + PLANNING_INTERVAL })
     }
 
-    /// Returns the entries that are due, with the groups first. `queued` has each CronJob's notifications in order.
+    /// Returns the entries that are due. `queued` has each CronJob's notifications in order.
     pub(super) fn plan(&mut self, queued: Vec<Arc<Notification>>, now: Instant) -> Vec<Entry> {
         // The notifications of a CronJob keep their order, so one that is sent alone takes the others with it.
         let mut alone: FxHashSet<Uid> =
@@ -170,9 +171,9 @@ impl Outbreaks {
             }
         }
         let singles = queued.iter().filter(|notification| alone.contains(&notification.uid));
-        entries.extend(singles.map(|notification| Entry { notifications: vec![notification.clone()], report: None }));
+        let singles = singles.map(|notification| Entry { notifications: vec![notification.clone()], report: None });
         self.forget_past(|likeness| news.contains_key(likeness), now);
-        entries
+        in_turns(entries, singles.collect())
     }
 
     /// Returns those of an outbreak's `notifications` that may be sent, and holds the others.
@@ -190,6 +191,9 @@ impl Outbreaks {
         let waiting = Vec::from_iter(held.iter().map(|it| id_of(it)).filter(|id| seen.insert(id.clone())));
         let due = outbreak.due(&waiting, now);
         if due <= now || self.is_last_update {
+            if !released.is_empty() && !waiting.is_empty() {
+                outbreak.repeat_intervals();
+            }
             outbreak.release(&waiting, now);
             return notifications.to_vec();
         }
@@ -213,6 +217,21 @@ impl Outbreaks {
         past.iter().for_each(|id| self.leave(id));
         self.of_cause.retain(|cause, _| Arc::strong_count(cause) > 1);
     }
+}
+
+/// Orders the entries so that neither kind waits for all of the other. Groups that are new come before updates.
+fn in_turns(mut groups: Vec<Entry>, singles: Vec<Entry>) -> Vec<Entry> {
+    let is_new = |report: &Report| report.news.iter().any(|member| member.turn == Turn::First);
+    groups.sort_by_key(|entry| !entry.report.as_ref().is_some_and(is_new));
+    // Of more entries than can be postponed, the last are only counted. Those must not be groups.
+    let singles_per_group = usize::from(groups.len() + singles.len() <= MAX_POSTPONED);
+    let (mut entries, mut singles) = (Vec::new(), singles.into_iter());
+    for group in groups {
+        entries.push(group);
+        entries.extend(singles.by_ref().take(singles_per_group));
+    }
+    entries.extend(singles);
+    entries
 }
 
 /// The notifications of each entry about `outbreak`.

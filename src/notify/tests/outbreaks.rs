@@ -248,3 +248,40 @@ async fn a_post_about_recoveries_leads_with_them_and_shows_a_member_that_is_stil
     assert!(post.starts_with("*6 CronJobs recovered*, 1 still broken"), "{post}");
     assert!(post.contains("starting\n02:00:06") && post.ends_with("<https://logs.example/sync-6|logs>"), "{post}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_that_rolls_from_host_to_host_gives_at_most_ten_posts() {
+    let rig = rig();
+    (0..4).for_each(|index| refuse_at(&rig, &cronjob(100 + index), "db-0.example"));
+    for minute in 0..60 {
+        refuse_at(&rig, &cronjob(minute), &format!("db-{}.example", minute / 3));
+        sleep_secs(60).await;
+    }
+    assert!(posts(&rig).len() <= 10, "{:#?}", posts(&rig));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lone_failure_does_not_wait_behind_all_groups() {
+    let rig = rig();
+    for (index, host) in ["alpha", "bravo", "delta", "echo", "golf", "hotel", "india", "kilo"].iter().enumerate() {
+        (0..5).for_each(|member| refuse_at(&rig, &cronjob(index * 5 + member), host));
+    }
+    fail(&rig, "prod/payout", 1, Some("KeyError: 'iban'"));
+    sleep_secs(1).await;
+    assert!(posts(&rig)[0].1.contains("KeyError"), "{:#?}", posts(&rig));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_of_slack_does_not_lengthen_the_intervals() {
+    let rig = rig();
+    rig.reply(|_| status(503));
+    (0..5).for_each(|index| refuse(&rig, index, 1));
+    sleep_secs(60).await;
+    refuse(&rig, 5, 1);
+    sleep_secs(90).await;
+    rig.reply(|_| status(200));
+    sleep_secs(90).await;
+    refuse(&rig, 6, 1);
+    sleep_secs(120).await;
+    assert_eq!(rig.counts("slack")[0], 7, "{:#?}", posts(&rig));
+}
