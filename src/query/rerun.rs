@@ -58,10 +58,14 @@ impl CronJobSnapshot {
 
     /// What `--like` compares with: the unrepaired problem, or else the last one, since a user may try one CronJob first.
     pub(crate) fn last_problem(&self, as_of: AsOf, evidence: &Evidence) -> Option<Problem> {
-        if let Some(unrepaired) = self.unrepaired(as_of, evidence) {
-            return Some(unrepaired.problem);
-        }
         let analysis = Analysis::new(self, as_of, evidence);
+        if let Some(Unrepaired { problem, .. }) = self.unrepaired(as_of, evidence) {
+            if problem.job.is_some() || problem.cause().is_some() {
+                return Some(problem);
+            }
+            // A failed retry may have displaced its Job, and is what `list` shows.
+            return Some(newest_failure(&analysis.assess()).map_or(problem, |retry| analysis.problem(retry)));
+        }
         let run = analysis.scheduled().find(|run| run.is_problem())?;
         let health = if run.outcome == RunOutcome::Skipped { Health::Missed } else { Health::Failing };
         Some(analysis.problem(&HealthReason::about(health, run.message.clone()?, run)))

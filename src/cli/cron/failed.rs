@@ -81,12 +81,6 @@ impl Choice {
         if matches!(self.selection, Selection::Names(_)) {
             others.iter().for_each(|snapshot| leave_out(session, snapshot, "it has no failed or missed run to repeat"));
         }
-        candidates.retain(|Candidate { snapshot, run }| {
-            run.hindrance
-                .iter()
-                .for_each(|hindrance| leave_out(session, snapshot, &advice(session, snapshot, hindrance)));
-            run.hindrance.is_none()
-        });
         let mut problems = Vec::from_iter(candidates.iter_mut().map(|candidate| &mut candidate.run.problem));
         if let Some(like) = &self.like {
             let mut model = last_problem(session, like).await?;
@@ -99,6 +93,12 @@ impl Choice {
         } else if self.reads_logs {
             session.read_outputs(&self.lease, problems, READ_WITHIN).await;
         }
+        for Candidate { snapshot, run } in &candidates {
+            if let Some(hindrance) = &run.hindrance {
+                leave_out(session, snapshot, &advice(session, snapshot, hindrance));
+            }
+        }
+        candidates.retain(|candidate| candidate.run.hindrance.is_none());
 
         let grouped = group_by_cause(candidates, |candidate| Some(&candidate.run.problem));
         for (Candidate { snapshot, run }, group) in &grouped {
@@ -126,7 +126,7 @@ impl Choice {
                 leave_out(
                     session,
                     snapshot,
-                    &format!("its failure cannot be compared without an error line; see `{explain}`"),
+                    &format!("its failure cannot be compared without an error line of that run; see `{explain}`"),
                 );
             } else if !is_same && matches!(self.selection, Selection::Names(_)) {
                 leave_out(session, snapshot, "it has another cause");

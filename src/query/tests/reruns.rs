@@ -43,5 +43,7 @@ fn a_failed_retry_does_not_hide_the_scheduled_failure_whose_job_it_has_displaced
         case.cronjob["status"]["lastScheduleTime"] = json!(at("08:00"));
         let run = case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap();
         assert_eq!(run.hindrance.is_none(), expected, "{last_success}");
+        let model = case.snapshot().last_problem(as_of("08:30"), &Evidence::default()).unwrap();
+        assert_eq!(&*model.job.unwrap().key.name, "retry");
     }
 }
