@@ -108,6 +108,8 @@ fn token_segments(url: &str) -> Vec<Range<usize>> {
     let url = url.trim_end_matches(['\\', ',', '.', ':', ';', ')', ']', '}']);
     let host_start = url.find("://").map_or(0, |scheme_end| scheme_end + 3);
     let hook_end = HOOK.find(url).map_or(url.len(), |hook| hook.end);
+    // Some services take a secret topic as the whole path.
+    let has_one_segment = url[host_start..].matches('/').count() == 1;
 
     let mut tokens = Vec::new();
     let mut start = host_start;
@@ -115,7 +117,8 @@ fn token_segments(url: &str) -> Vec<Range<usize>> {
         let range = start..start + segment.len();
         start = range.end + 1;
         let is_hook_token = range.end > hook_end && segment.len() >= 8 && !shape::is_ordinary(segment);
-        if range.start > host_start && (is_hook_token || is_token_but_no_name(segment)) {
+        let is_token = if has_one_segment { shape::is_token_like(segment) } else { is_token_but_no_name(segment) };
+        if range.start > host_start && (is_hook_token || is_token) {
             tokens.push(range);
         }
     }

@@ -205,6 +205,7 @@ fn names_stay_readable_unless_they_stand_where_a_secret_does() {
         ("API secret made_up_4ec39hq1 not found", "API secret *** not found"),
         ("login refused for app:CorrectHorseBatteryStaple", "login refused for app:***"),
         ("tried admin:CorrectHorseBatteryStaple", "tried admin:***"),
+        ("https://push.example/PurpleMonkeyDishwasherAlerts", "https://push.example/***"),
         ("DB_PASSWORD=required", "DB_PASSWORD=***"),
     ]);
 }
