@@ -51,6 +51,11 @@ pub(super) trait Controller: Send + Sync {
     /// Announces those lapses without waiting for them to last, because the process is about to exit.
     fn announce_lapses(&self) {}
 
+    /// How many other CronJobs the built-in controllers cannot take over if the installation is removed.
+    fn dependent_cronjobs(&self) -> usize {
+        0
+    }
+
     /// The numbers of actors, queued keys and cached objects.
     fn counts(&self) -> Counts;
 }

@@ -266,6 +266,7 @@ impl Manager {
                     sync_timeout: lease_duration,
                 };
                 let elector = leader_loop.run(stop, &event_writer).await;
+                exit::announce_uninstall(&controllers, &elector, &run_options.notifier, clock.wall()).await;
                 exit::announce_lapses(&controllers, Some(elector), &run_options.notifier).await;
                 lease_event_writer.end().await;
             }

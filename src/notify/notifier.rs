@@ -159,6 +159,10 @@ impl Notifier {
         self.shared.as_deref()
     }
 
+    pub(crate) fn has_receivers(&self) -> bool {
+        self.shared().is_some()
+    }
+
     pub(crate) fn directory(&self) -> &Directory {
         &self.directory
     }

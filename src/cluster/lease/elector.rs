@@ -293,6 +293,11 @@ impl Elector {
         !lease.holder().is_empty() && lease.holder() != self.election.identity
     }
 
+    /// Whether the service account or its Role is gone, as after an uninstall.
+    pub(crate) async fn has_lost_access(&self, within: Duration) -> bool {
+        self.api.get(within).await.is_err_and(|failure| matches!(failure.code, 401 | 403))
+    }
+
     async fn try_release(&self) -> Result<(), ApiFailure> {
         match self.release_once().await {
             // A cancelled renewal may have been applied after the read. Then this process still holds the Lease.

@@ -172,6 +172,10 @@ impl Controller for CronJobController {
         self.handler.shared.has_lapses()
     }
 
+    fn dependent_cronjobs(&self) -> usize {
+        self.handler.shared.dependent_cronjobs()
+    }
+
     fn announce_lapses(&self) {
         self.handler.shared.announce_lapses();
     }

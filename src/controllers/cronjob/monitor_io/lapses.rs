@@ -5,13 +5,20 @@
 
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use crate::controllers::CronJobScope;
 use crate::controllers::cronjob::shared::Shared;
+use crate::health::{STRANDED_AFTER, assess};
 use crate::model::{Lapse, Role, WallTime};
 use crate::monitor::{Sources, announcements};
 use crate::notify::{Alert, Alerts};
 use crate::plan::CronJobObject;
+use crate::query::Analysis;
 use crate::reconcile::HistoryHandle;
+
+/// A running Job controller counts a Pod well within this time.
+const NEGLECTED_AFTER: TimeDelta = TimeDelta::seconds(10);
 
 #[derive(Clone, Copy)]
 pub(super) struct KnownLapse {
@@ -52,6 +59,27 @@ impl Shared {
     /// Whether this installation only observes, and knows of a lapse.
     pub(in crate::controllers::cronjob) fn has_lapses(&self) -> bool {
         self.options.scope == CronJobScope::None && !self.monitor_io.lapses.is_empty()
+    }
+
+    pub(in crate::controllers::cronjob) fn dependent_cronjobs(&self) -> usize {
+        let depends = |cronjob: &&Arc<CronJobObject>| match self.options.scope {
+            _ if cronjob.spec.suspend || cronjob.deleting => false,
+            CronJobScope::Marked => self.role(cronjob) == Role::Runs,
+            CronJobScope::None => !self.monitor_io.lapses.contains_key(&cronjob.key) && self.has_neglected_job(cronjob),
+            _ => false,
+        };
+        self.cronjobs.list().iter().filter(depends).count()
+    }
+
+    /// Whether a Job has shown the signs of a stranded one for [`NEGLECTED_AFTER`].
+    fn has_neglected_job(&self, cronjob: &CronJobObject) -> bool {
+        if !self.jobs_of(cronjob).iter().any(|job| job.finish.is_none() && job.managed_by().is_some()) {
+            return false;
+        }
+        let (snapshot, evidence) = self.snapshot(cronjob.clone(), None);
+        let later = self.as_of(self.clock.wall() + STRANDED_AFTER - NEGLECTED_AFTER);
+        let stuck = assess(&Analysis::new(&snapshot, later, &evidence).facts(None)).stuck;
+        stuck.and_then(|stuck| stuck.lapse).is_some_and(|lapse| lapse.kind == Lapse::StrandedJob)
     }
 
     /// Passes the lapses that are still pending to the notifier.

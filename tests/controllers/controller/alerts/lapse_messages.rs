@@ -145,3 +145,23 @@ async fn a_release_that_ends_the_observation_still_says_that_a_run_was_lost() {
         scene.end().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_is_uninstalled_without_the_hook_says_so_and_one_that_is_replaced_does_not() {
+    for (code, is_adopted, posts) in [(403, true, 1), (503, true, 0), (403, false, 0)] {
+        let (mut replicas, accepted) = (Replicas::new(&today("08:00:00")).await, Arc::new(Accepted::default()));
+        replicas.world.create(&if is_adopted { idle(BATCH, "c") } else { BATCH.cronjob(DAILY, "5s", json!({})) }).await;
+        let (config, receiver) = (serde_json::from_value(config(&["slack"])).unwrap(), accepted.clone());
+        let transport = status_transport(move |request| Some(receiver.respond(request)));
+        replicas.world.run_options.notifier =
+            Notifier::with_transport(&config, replicas.world.clock.clone(), 1, transport);
+        replicas.world.run_options.scope = CronJobScope::Marked;
+        let replica = replicas.start();
+        replicas.pass_until(&today("08:00:20")).await;
+        replicas.world.sandbox.faults().install(Fault::refuse(code, None));
+        replica.stop().await;
+        let requests = accepted.requests.lock().unwrap().clone();
+        assert_eq!(requests.len(), posts, "{code}, adopted: {is_adopted}");
+        assert!(requests.iter().all(|request| request.body.contains("CronJobs that still need it: 1.")));
+    }
+}
