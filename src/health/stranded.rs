@@ -39,7 +39,8 @@ impl Facts<'_> {
             let lapse =
                 LapseReport { kind: Lapse::StrandedJob, since: work.since, repair: Lapse::repair_of_job(manager) };
             let mut message = format!(
-                "{}, but that controller has not {} for five minutes or more. Start it again, or hand the Job back",
+                "{}, but that controller has not {} for five minutes or more. Start it again \
+                 (the chart's rbac.jobs), or hand the Job back",
                 text::needs_job_controller(format!("Job {}", job.key.name), manager),
                 work.description
             );

@@ -53,7 +53,8 @@ impl<'a> LeaseHold<'a> {
         if let Leader::Elected(holder) = leader {
             bail!(
                 "--hand-back-jobs needs the controller to be down, but {holder} holds its Lease. Let it finish the \
-                 Jobs with --wait, or scale it to 0. Nothing was changed"
+                 Jobs with --wait, or scale it to 0. If its Job controller is off, turn that on instead, with the chart's \
+                 rbac.jobs=true. Nothing was changed"
             );
         }
         if client.dry_run != DryRun::None {

@@ -21,6 +21,9 @@ pub(super) async fn check_watchdog(client: &Client, installation: &Installation,
         return report.info(format!("watchdog: not checked; {error:#}"));
     }
     let Some(deployment) = found else {
+        if workload.version().is_some_and(|version| version.starts_with("0.6.")) {
+            return report.info("watchdog: not checked, because it is a CronJob in 0.6".to_owned());
+        }
         return report.warning(
             "there is no watchdog Deployment, which would tell the receivers when the controller is down. The chart \
              adds it with a default receiver other than Healthchecks, leader election, rbac.create, \

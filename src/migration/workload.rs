@@ -49,9 +49,13 @@ impl Workload {
         self.0["metadata"]["labels"]["app.kubernetes.io/instance"].as_str()
     }
 
+    pub(super) fn version(&self) -> Option<&str> {
+        self.0["metadata"]["labels"]["app.kubernetes.io/version"].as_str()
+    }
+
     /// Whether an upgrade of its release with the chart of this version changes nothing but the values.
     pub(super) fn has_this_chart(&self) -> bool {
-        self.0["metadata"]["labels"]["app.kubernetes.io/version"] == env!("CARGO_PKG_VERSION")
+        self.version() == Some(env!("CARGO_PKG_VERSION"))
             && self.annotation("cronjob-controller.dev/subchart").is_none()
     }
 
