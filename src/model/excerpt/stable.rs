@@ -253,7 +253,8 @@ impl Word<'_> {
                 && has_digit
                 && !matches!(self.previous, "of" | "column")
                 && self.previous != &**name;
-        if is_id || self.text == &**name || self.text == &**namespace {
+        // `is_code` has already judged a number.
+        if is_id && !is_number(self.text) || self.text == &**name || self.text == &**namespace {
             return Vec::new();
         }
         // As in `ORA-00942: …` or `code E11000`.

@@ -160,8 +160,10 @@ impl Outbreaks {
         for (likeness, notifications) in &news {
             let released = self.release_if_due(likeness, notifications, now);
             let Some(outbreak) = self.by_likeness.get(likeness) else { continue };
-            for notifications in split_by_cause(outbreak, released) {
-                let report = Report::new(outbreak, &notifications);
+            let by_cause = split_by_cause(outbreak, released);
+            let has_sibling = by_cause.len() > 1;
+            for notifications in by_cause {
+                let report = Report::new(outbreak, &notifications, has_sibling);
                 let fewest_members = if likeness.lapse.is_some() { 2 } else { LARGE_FROM };
                 if report.news.len() > 1 || report.members.len() >= fewest_members {
                     entries.push(Entry { notifications, report: Some(report) });

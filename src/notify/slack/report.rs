@@ -17,6 +17,8 @@ const MAX_NAMESPACES_BYTES: usize = 120;
 /// How many causes an entry about several shows, and the bytes that their outputs share.
 const MOST_CAUSES: usize = 4;
 const MAX_CAUSES_BYTES: usize = 640;
+/// Two entries of this size fit into one message, with the lines between them.
+const MAX_SIBLING_BYTES: usize = MAX_DETAIL_BYTES / 2 - 2;
 /// The limit for commands that name each CronJob.
 const MAX_COMMANDS_BYTES: usize = 300;
 /// The same for the repair of lapses, which no selector can replace.
@@ -29,6 +31,8 @@ pub(super) struct Report {
     /// Those that the update is about, in the order of their notifications.
     pub(super) news: Vec<Member>,
     has_several_causes: bool,
+    /// Whether another cause of the outbreak has an entry too. Both should fit into one message.
+    has_sibling: bool,
 }
 
 /// A part of an entry.
@@ -39,14 +43,19 @@ enum Part {
 }
 
 impl Report {
-    pub(super) fn new(outbreak: &Outbreak, notifications: &[Arc<Notification>]) -> Self {
+    pub(super) fn new(outbreak: &Outbreak, notifications: &[Arc<Notification>], has_sibling: bool) -> Self {
         let mut seen = FxHashSet::default();
         let distinct = notifications.iter().filter(|notification| seen.insert(&notification.uid));
         let news = Vec::from_iter(distinct.filter_map(|it| outbreak.members.get(&id_of(it))).cloned());
         let has_several_causes = news.iter().any(|member| !member.has_cause(&news[0].cause));
         let is_covered =
             |member: &&Member| has_several_causes || news.first().is_some_and(|it| member.has_cause(&it.cause));
-        Self { members: outbreak.members.values().filter(is_covered).cloned().collect(), news, has_several_causes }
+        Self {
+            members: outbreak.members.values().filter(is_covered).cloned().collect(),
+            news,
+            has_several_causes,
+            has_sibling,
+        }
     }
 
     pub(super) fn entry(&self, context: MessageContext) -> String {
@@ -77,14 +86,14 @@ impl Report {
             parts.extend(named("Latest", &new_problems));
         }
         if has_ending {
-            parts.extend(named("Latest recoveries", &cronjobs(&self.news, |it| it.condition == Condition::Recovered)));
             parts.extend(named("Still broken", &self.in_condition(Condition::Broken)));
+            parts.extend(named("Latest recoveries", &cronjobs(&self.news, |it| it.condition == Condition::Recovered)));
         }
         if !new_problems.is_empty() {
             parts.push(Part::Optional(format!("Namespaces: {}", namespaces(&cronjobs(&affected, |_| true)))));
         }
         parts.extend(self.next_step(&example.problem, has_ending).map(Part::Needed));
-        let text = joined(parts);
+        let text = joined(parts, if has_ending && self.has_sibling { MAX_SIBLING_BYTES } else { MAX_DETAIL_BYTES });
         if self.has_several_causes { text } else { with_links(text, &example.problem, context) }
     }
 
@@ -184,12 +193,12 @@ fn evidence(problem: &Notification, context: MessageContext, bytes: usize) -> Op
     }
 }
 
-fn joined(mut parts: Vec<Part>) -> String {
+fn joined(mut parts: Vec<Part>, max_bytes: usize) -> String {
     loop {
         let lines = parts.iter().map(|(Part::Needed(line) | Part::Optional(line))| line.as_str());
         let text = Vec::from_iter(lines).join("\n");
         match parts.iter().rposition(|part| matches!(part, Part::Optional(_))) {
-            Some(last) if text.len() > MAX_DETAIL_BYTES => _ = parts.remove(last),
+            Some(last) if text.len() > max_bytes => _ = parts.remove(last),
             _ => return text,
         }
     }
