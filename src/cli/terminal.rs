@@ -56,6 +56,10 @@ pub(super) fn note(text: impl Display) {
     to_stderr(&format!("{}\n", escape::line(&text.to_string())));
 }
 
+pub(super) fn is_output_interactive() -> bool {
+    io::stdout().is_terminal()
+}
+
 /// Shows `text` in place of the last progress, if standard error is a terminal. The empty text removes it.
 pub(super) fn progress(text: &str) {
     if io::stderr().is_terminal() {

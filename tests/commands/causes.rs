@@ -5,6 +5,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use cronjob_controller::sandbox::call::Subresource;
 use cronjob_controller::sandbox::faults::Fault;
+use cronjob_controller::sandbox::resources;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -123,8 +124,8 @@ async fn patterns_apply_beside_a_mistake_and_those_out_of_reach_get_a_warning() 
     let spec =
         json!({"holderIdentity": "pod_1", "leaseDurationSeconds": 15, "renewTime": "9000-01-01T00:00:00.000000Z"});
     let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "cronjob-controller"}, "spec": spec});
-    cluster
-        .send(Method::POST, "/apis/coordination.k8s.io/v1/namespaces/ml/leases?fieldManager=cronjob-controller", lease)
-        .await;
+    let mut lease = cluster.send(Method::POST, "/apis/coordination.k8s.io/v1/namespaces/ml/leases", lease).await;
+    lease["metadata"]["managedFields"] = json!([{"manager": "cronjob-controller"}]);
+    assert!(cluster.sandbox.store_unvalidated(resources::find("coordination.k8s.io", "v1", "leases").unwrap(), &lease));
     assert_shows(&list().1, &["name yours with --lease"]);
 }

@@ -178,7 +178,19 @@ const MODULES: &[Module] = &[
     },
     Module {
         name: "dashboard",
-        may_use: &["model", "latest", "clock", "util::escape", "schedule", "plan", "api", "cluster", "client", "query"],
+        may_use: &[
+            "model",
+            "mask",
+            "latest",
+            "clock",
+            "util::escape",
+            "schedule",
+            "plan",
+            "api",
+            "cluster",
+            "client",
+            "query",
+        ],
         forbidden_crates: &["clap"],
     },
     Module {

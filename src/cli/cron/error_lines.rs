@@ -1,6 +1,5 @@
 //! Reads the logs that `list` and `trigger --failed` take their error lines from.
 
-use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
@@ -26,7 +25,7 @@ pub(super) struct ReadLogsArg {
 
 impl ReadLogsArg {
     pub(super) fn is_on(&self, lists_failures: bool) -> bool {
-        self.read_logs.unwrap_or(lists_failures && std::io::stdout().is_terminal())
+        self.read_logs.unwrap_or(lists_failures && terminal::is_output_interactive())
     }
 }
 

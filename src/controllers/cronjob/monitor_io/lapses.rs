@@ -66,7 +66,7 @@ impl Shared {
             _ if cronjob.spec.suspend || cronjob.deleting => false,
             CronJobScope::Marked => self.role(cronjob) == Role::Runs,
             CronJobScope::None => !self.monitor_io.lapses.contains_key(&cronjob.key) && self.has_neglected_job(cronjob),
-            _ => false,
+            CronJobScope::All => false,
         };
         self.cronjobs.list().iter().filter(depends).count()
     }
