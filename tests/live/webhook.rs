@@ -27,12 +27,12 @@ pub(crate) type Decision = Result<Value, &'static str>;
 pub(crate) const LABEL: &str = "webhook";
 
 impl ControlPlane {
-    /// Calls `admit` with each create and update of `resource` in the namespaces labelled with `name`, and waits until the
-    /// API server does so. A timeout admits the request unchanged.
+    /// Calls `admit` with each create and update of `resources` (such as `jobs,pods`) in the namespaces labelled with
+    /// `name`, and waits until the API server does so. A timeout admits the request unchanged.
     pub(crate) async fn add_webhook<F>(
         &self,
         name: &str,
-        resource: &str,
+        resources: &str,
         admit: impl Fn(Value) -> F + Send + Sync + 'static,
     ) where
         F: Future<Output = Decision> + Send,
@@ -59,7 +59,7 @@ impl ControlPlane {
         let webhook = json!({
             "name": format!("{name}.example.com"),
             "clientConfig": {"url": url, "caBundle": BASE64_STANDARD.encode(std::fs::read(self.path("ca.crt")).unwrap())},
-            "rules": [rule(resource), rule("secrets")],
+            "rules": Vec::from_iter(resources.split(',').chain(["secrets"]).map(rule)),
             "namespaceSelector": {"matchLabels": {LABEL: name}},
             "admissionReviewVersions": ["v1"], "sideEffects": "None", "failurePolicy": "Ignore", "timeoutSeconds": 10,
         });

@@ -4,6 +4,7 @@
 //! runs them. They need idle cores. `CRONJOB_TWINS_SEED` chooses the script.
 
 mod adopted;
+mod combined;
 mod conflicts;
 mod kind;
 mod midnight;
@@ -13,6 +14,7 @@ mod queues;
 mod scheduler;
 mod script;
 mod servers;
+mod side;
 mod world;
 
 /// The limits of the built-in controllers would make one twin wait for the other.

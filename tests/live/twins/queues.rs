@@ -1,128 +1,30 @@
 //! Adopted CronJobs beside twins of the built-in controllers, each side behind its own slow webhook.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::process::Command;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use chrono::{DateTime, TimeDelta, Timelike, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use cronjob_controller::clock::Clock;
 use futures::future::join_all;
 use http::Method;
-use kube::Client;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use serde_json::{Value, json};
-use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 use super::script::{self, wait_until};
 use super::servers::controller;
+use super::side::{Arrival, BUILT_IN, IN_TRANSIT, MANAGED, OUR_FLAGS, OURS, Side, owner_of};
 use super::{UNTHROTTLED, seed};
 use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::installed::pod_template;
-use crate::support::kubelet::{self, OUTCOME};
-use crate::support::request::request;
 use crate::support::turns::{self, Load};
-use crate::support::watch::{Seen, follow};
-use crate::webhook::LABEL;
 
-const OURS: &str = "ours";
-const BUILT_IN: &str = "built-in";
-const MANAGED: &str = "cronjob-controller.dev/managed";
-/// How long a change may take to reach a controller, plus the way of its request to the webhook.
-const IN_TRANSIT: TimeDelta = TimeDelta::seconds(2);
 const DEADLINE_S: i64 = 10;
 
-/// A create request as the webhook received it.
-struct Arrival {
-    at: DateTime<Utc>,
-    object: Value,
-}
-
-/// One namespace, its webhook, and what its watches have shown.
-struct Side {
-    namespace: &'static str,
-    client: Client,
-    arrivals: Arc<Mutex<Vec<Arrival>>>,
-    jobs: Arc<Mutex<Seen>>,
-    pods: Arc<Mutex<Seen>>,
-    _watches: Vec<AbortOnDropHandle<()>>,
-}
-
-impl Side {
-    /// The webhook holds each create of `resource` for `delay`. The API server gives up on it after 10 s.
-    async fn new(plane: &ControlPlane, namespace: &'static str, resource: &str, delay: Duration) -> Self {
-        let arrivals = Arc::<Mutex<Vec<Arrival>>>::default();
-        let received = arrivals.clone();
-        let admit = move |mut request: Value| {
-            let is_create = request["operation"] == "CREATE";
-            if is_create {
-                let arrival = Arrival { at: Clock::system().wall(), object: request["object"].take() };
-                received.lock().unwrap().push(arrival);
-            }
-            async move {
-                tokio::time::sleep(if is_create { delay } else { Duration::ZERO }).await;
-                Ok(json!([]))
-            }
-        };
-        plane.add_webhook(namespace, resource, admit).await;
-        let client = plane.client().await;
-        let metadata = json!({"metadata": {"name": namespace, "labels": {LABEL: namespace}}});
-        request(&client, Method::POST, "/api/v1/namespaces", &metadata).await.unwrap();
-        let (jobs, pods) = (Arc::<Mutex<Seen>>::default(), Arc::<Mutex<Seen>>::default());
-        let watch = |path, seen| AbortOnDropHandle::new(TaskTracker::new().spawn(follow(client.clone(), path, seen)));
-        let watches = vec![
-            watch(format!("/apis/batch/v1/namespaces/{namespace}/jobs"), jobs.clone()),
-            watch(format!("/api/v1/namespaces/{namespace}/pods"), pods.clone()),
-        ];
-        Self { namespace, client, arrivals, jobs, pods, _watches: watches }
-    }
-
-    async fn send(&self, method: Method, rest: &str, body: Value) {
-        let path = format!("/apis/batch/v1/namespaces/{}/{rest}", self.namespace);
-        request(&self.client, method, &path, &body).await.unwrap();
-    }
-
-    /// Creates a CronJob that is due once, at `due`. On our side it is adopted.
-    async fn create(&self, name: &str, due: DateTime<Utc>, deadline_s: Option<i64>, job: Value) {
-        let mut cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": {
-            "schedule": format!("{} {} * * *", due.minute(), due.hour()), "timeZone": "Etc/UTC",
-            "startingDeadlineSeconds": deadline_s, "jobTemplate": {"spec": job},
-        }});
-        if self.namespace == OURS {
-            cronjob["metadata"]["labels"] = json!({MANAGED: "true"});
-            cronjob["spec"]["startingDeadlineSeconds"] = 0.into();
-            if let Some(seconds) = deadline_s {
-                cronjob["metadata"]["annotations"] =
-                    json!({"cronjob-controller.dev/starting-deadline-seconds": seconds.to_string()});
-            }
-        }
-        self.send(Method::POST, "cronjobs", cronjob).await;
-    }
-
-    /// How many Jobs each CronJob has got.
-    fn runs(&self) -> BTreeMap<String, usize> {
-        let mut runs = BTreeMap::new();
-        for (_, job) in self.jobs.lock().unwrap().changes.iter().filter(|(change, _)| *change == "came") {
-            *runs.entry(owner_of(job).to_owned()).or_default() += 1;
-        }
-        runs
-    }
-}
-
-fn owner_of(object: &Value) -> &str {
-    object["metadata"]["ownerReferences"][0]["name"].as_str().unwrap()
-}
-
 fn start_ours(plane: &mut ControlPlane, name: &str) -> u32 {
-    let flags = [
-        "--cronjob-controller=marked",
-        "--controllers=kubernetes-cronjob,kubernetes-job",
-        "--job-managed-by=cronjob-controller.dev/job-controller",
-        "--namespaces=ours",
-    ];
-    plane.spawn(name, &mut controller(&plane.admin_kubeconfig(), &flags))
+    plane.spawn(name, &mut controller(&plane.admin_kubeconfig(), &OUR_FLAGS))
 }
 
 /// What a user does to a CronJob two seconds after its run is due.
@@ -146,7 +48,7 @@ impl Deed {
     async fn apply(self, side: &Side, name: &str) {
         let path = format!("cronjobs/{name}");
         let patch = match self {
-            Self::Delete => return side.send(Method::DELETE, &path, Value::Null).await,
+            Self::Delete => return drop(side.send(Method::DELETE, &path, Value::Null).await),
             Self::Suspend => json!({"spec": {"suspend": true}}),
             Self::EditTemplate => json!({"spec": {"jobTemplate": {"metadata": {"labels": {"edited": "true"}}}}}),
             Self::Release if side.namespace == OURS => {
@@ -182,8 +84,8 @@ async fn behind_a_slow_webhook_on_jobs_no_run_is_lost_repeated_or_requested_agai
     let seed = seed();
     let mut plane = ControlPlane::start(Options::without_accounts()).await;
     plane.start_controller_manager("cronjob-controller", &UNTHROTTLED);
-    let delay = Duration::from_secs(6);
-    let sides = [Side::new(&plane, OURS, "jobs", delay).await, Side::new(&plane, BUILT_IN, "jobs", delay).await];
+    let slow = |_: &Value| (Duration::from_secs(6), Ok(json!([])));
+    let sides = [Side::new(&plane, OURS, "jobs", slow).await, Side::new(&plane, BUILT_IN, "jobs", slow).await];
     let leader = start_ours(&mut plane, OURS);
     let mut deeds = Deed::ALL.repeat(EACH);
     deeds.shuffle(&mut StdRng::seed_from_u64(seed));
@@ -234,58 +136,4 @@ async fn behind_a_slow_webhook_on_jobs_no_run_is_lost_repeated_or_requested_agai
     println!("slow Jobs, seed {seed}: {} faults; {} and {} CronJobs ran", faults.len(), ours.len(), built_in.len());
     assert!(faults.is_empty(), "{}\n{}", faults.join("\n"), plane.logged(OURS));
     assert!(built_in.len() >= 4 * EACH, "too little has happened: {built_in:?}");
-}
-
-/// Ends each Pod five seconds after it has appeared. Returns how many succeeded, and how many were deleted before that.
-async fn work_until(side: &Side, end: DateTime<Utc>) -> (usize, usize) {
-    let (mut appeared, mut ended, mut killed) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
-    while Clock::system().wall() < end {
-        tokio::time::sleep(Duration::from_millis(250)).await;
-        let now = Clock::system().wall();
-        let (pods, changes) = {
-            let seen = side.pods.lock().unwrap();
-            (seen.now.clone(), seen.changes.clone())
-        };
-        let gone = changes.into_iter().filter(|(change, _)| *change == "went").map(|(_, pod)| pod);
-        for pod in pods.into_values().chain(gone) {
-            let name = pod["metadata"]["name"].as_str().unwrap().to_owned();
-            let since = *appeared.entry(name.clone()).or_insert(now);
-            if pod["status"]["phase"] == "Succeeded" {
-                ended.insert(name);
-            } else if pod["metadata"]["deletionTimestamp"].is_string() {
-                killed.insert(name);
-            } else if now - since >= TimeDelta::seconds(5) {
-                let path = format!("/api/v1/namespaces/{}/pods/{name}", side.namespace);
-                let patch = json!({"metadata": {"annotations": {OUTCOME: "complete"}}});
-                // The Pod may have been deleted in the meantime, which the next round shows.
-                _ = request(&side.client, Method::PATCH, &path, &patch).await;
-            }
-        }
-    }
-    (ended.len(), killed.len())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs a control plane"]
-async fn behind_a_hanging_webhook_on_pods_the_queue_uses_up_no_active_deadline() {
-    const COUNT: usize = 20;
-    turns::take(Load::Timed);
-    let mut plane = ControlPlane::start(Options::without_accounts()).await;
-    plane.start_controller_manager("cronjob-controller,job-controller", &UNTHROTTLED);
-    let hang = Duration::from_secs(3600);
-    let sides = [Side::new(&plane, OURS, "pods", hang).await, Side::new(&plane, BUILT_IN, "pods", hang).await];
-    start_ours(&mut plane, OURS);
-    let _kubelet = AbortOnDropHandle::new(TaskTracker::new().spawn(kubelet::run(plane.client().await)));
-
-    let due = script::start().await + TimeDelta::minutes(1);
-    for (side, number) in sides.iter().flat_map(|side| (0..COUNT).map(move |number| (side, number))) {
-        let job = json!({"activeDeadlineSeconds": 30, "backoffLimit": 0, "template": pod_template("run")});
-        side.create(&format!("c{number}"), due, None, job).await;
-    }
-    let end = due + TimeDelta::seconds(80);
-    let (ours, built_in) = tokio::join!(work_until(&sides[0], end), work_until(&sides[1], end));
-
-    println!("hanging Pods: {ours:?} succeeded and were killed here, {built_in:?} under the built-in controllers");
-    assert_eq!(sides.each_ref().map(|side| side.runs().len()), [COUNT; 2]);
-    assert_eq!(ours, (COUNT, 0), "built-in: {built_in:?}\n{}", plane.logged(OURS));
 }

@@ -109,16 +109,18 @@ impl Server {
     }
 }
 
-/// The controller under test, without leader election or ports. `CRONJOB_TWINS_BINARY` names another build.
+/// The controller under test, without leader election.
 pub(super) fn controller(kubeconfig: &Path, flags: &[&str]) -> Command {
+    let mut command = replica(kubeconfig, flags);
+    command.arg("--leader-elect=false");
+    command
+}
+
+/// The controller under test, without ports. `CRONJOB_TWINS_BINARY` names another build.
+pub(super) fn replica(kubeconfig: &Path, flags: &[&str]) -> Command {
     let built = || env!("CARGO_BIN_EXE_cronjob-controller").into();
     let mut command = Command::new(std::env::var_os("CRONJOB_TWINS_BINARY").unwrap_or_else(built));
-    command.env_clear().args([
-        "run",
-        "--leader-elect=false",
-        "--metrics-bind-address=0",
-        "--health-probe-bind-address=0",
-    ]);
+    command.env_clear().args(["run", "--metrics-bind-address=0", "--health-probe-bind-address=0"]);
     command.arg("--kubeconfig").arg(kubeconfig).args(flags);
     command
 }
