@@ -183,3 +183,24 @@ async fn a_cronjob_is_invalid_while_only_the_controller_may_not_read_its_calenda
     assert_eq!(crowd.outcomes("deploy"), ["09:00 succeeded"]);
     crowd.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_run_that_has_replaced_a_job_starts_after_its_deadline_but_not_in_a_freeze() {
+    for api in APIS {
+        let crowd = Crowd::new(api);
+        crowd.add_freeze("0806", "PT1H").await;
+        let spec = json!({"concurrencyPolicy": "Replace", "startingDeadlineSeconds": 10});
+        for (name, policy) in [("free", json!({})), ("frozen", json!({"calendar": "days"}))] {
+            crowd.add_with(name, api.cronjob("0,5 8 * * *", "1h", spec.clone()), policy).await;
+        }
+        crowd.until("08:04:00").await;
+        let denial = Fault::refuse(403, None).on(Verb::Create).resource(api.jobs().group, "jobs");
+        let denial = crowd.sandbox.faults().install(denial);
+        crowd.until("08:06:01").await;
+        crowd.sandbox.faults().remove(denial);
+        crowd.until("08:12:00").await;
+        assert_eq!(["free", "frozen"].map(|name| crowd.order().matches(name).count()), [2, 1]);
+        assert_eq!(crowd.outcomes("frozen"), ["08:00 replaced", "08:05 Calendar"]);
+        crowd.end().await;
+    }
+}
