@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::outbreak::{Condition, Member, MemberId, Outbreak, id_of};
+use super::outbreak::{Condition, LARGE_FROM, Member, MemberId, Outbreak, id_of};
 use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
 use crate::model::{CauseKey, Flavor, Notification, NotificationKind, ObjectKey};
 use crate::notify::text::{self, MessageContext};
@@ -93,7 +93,8 @@ impl Report {
             parts.push(Part::Optional(format!("Namespaces: {}", namespaces(&cronjobs(&affected, |_| true)))));
         }
         parts.extend(self.next_step(&example.problem, has_ending).map(Part::Needed));
-        let text = joined(parts, if has_ending && self.has_sibling { MAX_SIBLING_BYTES } else { MAX_DETAIL_BYTES });
+        let may_drop_names = has_ending && self.has_sibling && self.news.len() >= LARGE_FROM;
+        let text = joined(parts, if may_drop_names { MAX_SIBLING_BYTES } else { MAX_DETAIL_BYTES });
         if self.has_several_causes { text } else { with_links(text, &example.problem, context) }
     }
 
