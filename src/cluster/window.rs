@@ -17,8 +17,8 @@
 //!   other.
 //! - However many probes the writes to Pods hold, the writes to Jobs and CronJobs get one, or [`RESERVED`] for idle
 //!   flows, and the other way round. A webhook on Pods thus holds up no Job.
-//! - A flow that has a run with a starting deadline gets *extra* probes, until the writes to Jobs and CronJobs hold
-//!   [`DEADLINE_PROBES`]. Only busy or slow flows of Pods give up probes for them, and one stays free for idle flows.
+//! - A flow that has a run with a starting deadline, and no response faster than [`SLOW`], gets *extra* probes, until
+//!   the writes to Jobs and CronJobs hold [`DEADLINE_PROBES`]. Only busy or slow flows of Pods give up probes for them.
 //! - The flows of one namespace can hold all of those. An idle flow of another namespace then gets one more.
 //! - A timeout or a very slow response cancels the credits.
 
@@ -30,7 +30,7 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use self::credits::{Credits, FirstRequest, SharedCredits};
 use super::metrics::LaneMetrics;
@@ -46,6 +46,9 @@ const PROBES: usize = 4;
 const RESERVED: usize = 2;
 /// The built-in CronJob controller has this many workers. With fewer, a slow webhook would cost runs that it starts.
 const DEADLINE_PROBES: usize = 5;
+/// How long a write waits before it asks for an extra probe. By then a serial webhook that can take [`PROBES`] requests
+/// within its timeout has responded.
+const EXTRA_AFTER: Duration = Duration::from_millis(2500);
 /// The limit for all probes together.
 const MOST_PROBES: usize = PROBES + 2 * RESERVED;
 /// How far a response may exceed its flow's lowest latency before it is assumed to have been queued.
@@ -109,7 +112,7 @@ struct Flows {
     flows: BTreeMap<Arc<str>, Flow>,
     /// The namespaces that have a waiting write, in the order in which they are served.
     waiting: BTreeMap<Position, Arc<str>>,
-    /// Those of them that have a waiting write with a deadline.
+    /// Those of them that want an extra probe.
     with_deadline: BTreeMap<Position, Arc<str>>,
     credits: SharedCredits,
     /// The number of probes in flight, without the extra ones.
@@ -162,15 +165,32 @@ impl Window {
     /// Waits for a permit. Cancel safe.
     pub(super) async fn enter(self: &Arc<Self>, kind: WriteKind, ticket: &Ticket<'_>) -> Permit {
         loop {
-            let (sender, receiver) = oneshot::channel();
+            let (sender, mut receiver) = oneshot::channel();
             let rank = self.lock().enqueue(kind, ticket, sender, self.clock.mono());
             self.metrics.queued(ticket.lane).inc();
             let _waiter = Waiter { window: self, kind, ticket, rank };
             self.grant(kind, &ticket.namespace);
+            if ticket.has_deadline {
+                // Boxed, so that the timer does not enlarge the futures of other writes.
+                match Box::pin(timeout(EXTRA_AFTER, &mut receiver)).await {
+                    Ok(Ok(permit)) => return permit,
+                    Ok(Err(_closed)) => continue,
+                    Err(_elapsed) => self.ask_for_extra_probe(kind, &ticket.namespace, rank),
+                }
+            }
             if let Ok(permit) = receiver.await {
                 return permit;
             }
         }
+    }
+
+    fn ask_for_extra_probe(self: &Arc<Self>, kind: WriteKind, namespace: &Arc<str>, rank: Rank) {
+        self.lock().kinds.entry(kind).or_default().update(namespace, |flow, _| {
+            if flow.waiting.contains_key(&rank) {
+                flow.with_deadline.insert(rank);
+            }
+        });
+        self.grant(kind, namespace);
     }
 
     /// Whether the last write of this kind in this namespace timed out, or nearly did.
@@ -214,9 +234,6 @@ impl State {
                 flow.turn = turn;
             }
             flow.waiting.insert(rank, sender);
-            if ticket.has_deadline {
-                flow.with_deadline.insert(rank);
-            }
         });
         rank
     }
@@ -276,8 +293,7 @@ impl State {
         let extra: usize = self.kinds.values().map(|flows| flows.extra_probes).sum();
         let regular = all - extra;
         if position.is_idle() {
-            let is_full = all >= MOST_PROBES || alike >= PROBES + RESERVED;
-            alike < RESERVED || regular < PROBES + RESERVED && !is_full
+            alike < RESERVED || regular < PROBES + RESERVED && all < MOST_PROBES
         } else if kind.is_for_pods() {
             alike == 0 || all < PROBES
         } else {
@@ -362,7 +378,7 @@ impl Flows {
         let result = change(flow, &mut self.credits);
         if let Some(position) = flow.position(namespace) {
             self.waiting.insert(position, namespace.clone());
-            if !flow.with_deadline.is_empty() {
+            if flow.wants_extra_probe() {
                 self.with_deadline.insert(position, namespace.clone());
             }
         }
@@ -381,6 +397,16 @@ impl Flows {
 }
 
 impl Flow {
+    fn wants_extra_probe(&self) -> bool {
+        let is_hanging = match self.lowest_latency {
+            // After a faster response it gets credits instead, unless its requests queue at the webhook.
+            Some(lowest) => lowest >= SLOW,
+            // With fewer, its requests may only be queued behind those of other flows.
+            None => self.in_flight >= PROBES,
+        };
+        is_hanging && !self.with_deadline.is_empty()
+    }
+
     fn remove(&mut self, rank: &Rank) -> Option<oneshot::Sender<Permit>> {
         self.with_deadline.remove(rank);
         self.waiting.remove(rank)

@@ -228,3 +228,27 @@ async fn the_deadlines_of_one_namespace_do_not_slow_the_jobs_of_another_behind_t
     };
     assert!(beside(JOBS_WITH_DEADLINE).await <= beside(JOBS).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn extra_probes_leave_the_whole_reserve_to_idle_namespaces() {
+    let (window, hanging, healthy) = (window(), webhook(1000, 10_000), webhook(64, 10));
+    let after = async |seconds, webhook, namespace| {
+        sleep(Duration::from_secs(seconds)).await;
+        burst(&window, JOBS, webhook, 1, namespace..namespace + 1).await.1
+    };
+    let (_, _, total) = tokio::join!(biased; burst(&window, JOBS_WITH_DEADLINE, &hanging, 50, 0..1), after(21, &hanging, 1), after(22, &healthy, 2));
+    assert_eq!(total, healthy.each);
+}
+
+#[tokio::test(start_paused = true)]
+async fn deadlines_do_not_overload_a_serial_webhook_that_copes_without_them() {
+    for creates in [JOBS, JOBS_WITH_DEADLINE] {
+        let (window, serial) = (window(), webhook(1, 1800));
+        let run = async |_| {
+            let (job, _) = burst(&window, creates, &serial, 1, 0..1).await;
+            job.max(burst(&window, PODS, &serial, 1, 0..1).await.0)
+        };
+        let longest = join_all((0..24).map(run)).await.into_iter().max().unwrap();
+        assert!(longest < WEBHOOK_TIMEOUT, "{creates:?}: {longest:?}");
+    }
+}
