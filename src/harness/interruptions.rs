@@ -146,8 +146,13 @@ impl World {
                 RequestOutcome::CrashBefore | RequestOutcome::CrashAfter => {
                     drop((reconcile, monitor));
                     self.monitor = MonitorState::default();
-                    let failover =
-                        Failover { at: now, previous_renewal: Some(now), cache_is_current: true, includes_jobs: false };
+                    let failover = Failover {
+                        at: now,
+                        previous_renewal: Some(now),
+                        cache_is_current: true,
+                        includes_jobs: false,
+                        has_uncounted_success: false,
+                    };
                     (self.memory, self.cache, self.failover) = (Memory::default(), self.server.cache(), Some(failover));
                     return requests;
                 }

@@ -58,6 +58,8 @@ pub(crate) struct Failover {
     pub(crate) cache_is_current: bool,
     /// The Job controller failed over too, so the status of Jobs is as old as the outage.
     pub(crate) includes_jobs: bool,
+    /// The CronJob has an unfinished Job that only waits for its succeeded Pods to be counted.
+    pub(crate) has_uncounted_success: bool,
 }
 
 impl Failover {
@@ -68,7 +70,7 @@ impl Failover {
 
     /// Until this time, a Job that looks unfinished may have completed during the outage. The wait grows with the
     /// length of the outage, so that a routine failover causes little delay.
-    pub(super) fn job_status_stale_until(&self) -> Option<WallTime> {
+    pub(crate) fn job_status_stale_until(&self) -> Option<WallTime> {
         let outage = self.at.signed_duration_since(self.previous_renewal.filter(|_| self.includes_jobs)?);
         self.at.checked_add_signed((outage / 4).min(LONGEST_JOB_STATUS_WAIT))
     }

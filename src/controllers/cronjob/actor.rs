@@ -79,7 +79,7 @@ impl CronJobs {
         let writes_history =
             options.history && (settings.flavor == Flavor::Kubernetes || permissions.allows(Patch::CronJobs).await);
         let calendar = self.shared.calendars.of(cronjob).await;
-        let failover = self.failover.describe(&self.shared, cache_is_current);
+        let failover = self.failover.describe(&self.shared, &cronjob.uid, cache_is_current);
         let backlog_since = self.shared.backlogs.as_ref().and_then(|backlogs| backlogs.since(&cronjob.key));
         let may_be_released = creates && self.shared.role(cronjob) != Role::Runs;
         let still_queued = backlog_since.map(|_| self.shared.clock.wall());

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::shared::Shared;
 use crate::cluster::Leadership;
-use crate::model::compare_versions;
+use crate::model::{Uid, compare_versions};
 use crate::reconcile::Failover;
 
 #[derive(Default)]
@@ -61,10 +61,16 @@ impl FailoverState {
     }
 
     /// The failover in the form that a reconcile takes as input, or `None` without leader election.
-    pub(super) fn describe(&self, shared: &Shared, cache_is_current: bool) -> Option<Failover> {
+    pub(super) fn describe(&self, shared: &Shared, cronjob: &Uid, cache_is_current: bool) -> Option<Failover> {
         let elapsed = shared.clock.mono().saturating_duration_since(*self.at.get()?);
         let at = shared.clock.wall().checked_sub_signed(TimeDelta::from_std(elapsed).ok()?)?;
         let previous_renewal = shared.leadership.as_ref().and_then(Leadership::previous_renewal);
-        Some(Failover { at, previous_renewal, cache_is_current, includes_jobs: shared.calls.managed_by.is_own })
+        let includes_jobs = shared.calls.managed_by.is_own;
+        let mut failover =
+            Failover { at, previous_renewal, cache_is_current, includes_jobs, has_uncounted_success: false };
+        if failover.job_status_stale_until() > Some(shared.clock.wall()) {
+            failover.has_uncounted_success = shared.has_uncounted_success(cronjob);
+        }
+        Some(failover)
     }
 }

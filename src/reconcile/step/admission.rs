@@ -97,11 +97,14 @@ impl ReconcileState<'_> {
     /// queue at once.
     fn end_of_failover_wait(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<WallTime> {
         let until = self.job_status_stale_until()?;
-        let wait = until - self.failover?.at;
-        match pending_runs.deadline_of(at) {
-            Some(deadline) if deadline - until < wait.max(TOLERATED_DELAY) => None,
-            _ => Some(until),
+        let failover = self.failover?;
+        let Some(deadline) = pending_runs.deadline_of(at) else { return Some(until) };
+        let latest = deadline - ((deadline - failover.at) / 2).max(TOLERATED_DELAY);
+        if until <= latest {
+            return Some(until);
         }
+        // Replacing that Job would report a success as a failure. Its completion ends the wait.
+        (failover.has_uncounted_success && latest > self.now).then_some(latest)
     }
 
     /// Skips the run scheduled at `at` for good, for a `cause` that cannot be derived later.

@@ -167,3 +167,19 @@ async fn only_a_run_that_has_deleted_a_job_retries_a_rejected_create_after_its_d
     assert_eq!([0, 1].map(|index| has_started(&world, &names[index], 2)), [true, false]);
     world.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_succeeded_during_the_outage_is_not_replaced_under_a_short_deadline() {
+    let mut world = World::new();
+    world.election = Some(election());
+    restart_with_all_controllers(&mut world).await;
+    let names = create_cronjobs(&world, 1, replacing(15)).await;
+    world.pass(70).await;
+    world.stop().await;
+    world.succeed(&world.all_pods().await[0]).await;
+    world.pass(50).await;
+    restart_with_all_controllers(&mut world).await;
+    world.pass(5).await;
+    assert_eq!([1, 2].map(|minute| started(&world, &names, minute)), [1, 1]);
+    world.end().await;
+}

@@ -96,6 +96,13 @@ impl Pods {
         self.has_events(job) || self.remembered().get(job).is_some_and(|remembered| remembered.had_problem)
     }
 
+    /// Whether all Pods of `job` have ended, and one has succeeded.
+    pub(super) fn have_succeeded(&self, job: &Uid) -> bool {
+        let pods = self.current.children(job);
+        pods.iter().any(|pod| pod.has_succeeded())
+            && pods.iter().all(|pod| matches!(pod.stage, PodStage::Succeeded | PodStage::Failed))
+    }
+
     /// Whether a Pod of `job` was deleted before it had succeeded.
     pub(super) fn has_deleted_pod(&self, job: &Uid) -> bool {
         let pods = self.remembered().get(job).map(|remembered| remembered.pods.clone().with(Vec::new()));

@@ -19,6 +19,12 @@ impl Shared {
         jobs
     }
 
+    /// Whether an unfinished Job of `cronjob` has a succeeded Pod and no running one.
+    pub(in crate::controllers::cronjob) fn has_uncounted_success(&self, cronjob: &Uid) -> bool {
+        let jobs = self.jobs.store.children(cronjob);
+        jobs.iter().any(|job| job.finish.is_none() && self.monitor_io.pods.have_succeeded(&job.uid))
+    }
+
     /// Whether this process's Job controller reconciles `job`.
     fn runs_job(&self, job: &JobObject) -> bool {
         let (Some(job_scope), Some(batch)) = (&self.job_scope, &job.batch) else { return false };
