@@ -14,13 +14,15 @@ pub(super) const LATE_AFTER: Duration = Duration::from_secs(10);
 const LINES: usize = 20;
 const PERIOD: Duration = Duration::from_secs(60);
 
-/// A run whose Job has just been created. `no_leader`, `before_reconcile` and `waits` are the parts of its `delay`.
+/// A run whose Job has just been created. The durations after `delay` are its parts.
 pub(super) struct LateRun {
     pub(super) controller: &'static str,
     pub(super) cronjob: ObjectKey,
     pub(super) scheduled_time: WallTime,
     pub(super) delay: Duration,
-    /// Until this replica led and had synced its caches.
+    /// Until the previous leader last renewed the Lease.
+    pub(super) previous_leader: Duration,
+    /// From then until this replica led and had synced its caches.
     pub(super) no_leader: Duration,
     /// From then until the reconcile began that created the Job.
     pub(super) before_reconcile: Duration,
@@ -39,6 +41,7 @@ impl LateRun {
             cronjob = %self.cronjob,
             scheduled_time = rfc3339(self.scheduled_time, 0),
             delay_s = seconds_field(self.delay),
+            previous_leader_s = seconds_field(self.previous_leader),
             no_leader_s = seconds_field(self.no_leader),
             before_reconcile_s = seconds_field(self.before_reconcile),
             held_by = (!held_by.is_empty()).then(|| held_by.join(",")),

@@ -12,7 +12,7 @@ use super::monitor_io::{Notified, Reported};
 use super::permissions::Patch;
 use super::shared::Shared;
 use crate::api::history_size;
-use crate::cluster::Handover;
+use crate::cluster::{Handover, Leadership};
 use crate::controllers::CronJobScope;
 use crate::controllers::late_runs::{LATE_AFTER, LateRun};
 use crate::controllers::term::TermReconciler;
@@ -173,14 +173,18 @@ impl CronJobs {
     /// Reports a run that has started after `delay`, of which this reconcile has taken `reconciling`.
     fn report_late(&self, reconcile: &Reconcile<'_>, at: WallTime, delay: Duration, reconciling: Duration) {
         let reporter = &self.shared.reporter;
-        let no_leader = delay.saturating_sub(self.failover.working_for(&self.shared));
+        let before_term = delay.saturating_sub(self.failover.working_for(&self.shared));
+        let renewed = self.shared.leadership.as_ref().and_then(Leadership::previous_renewal);
+        let until_renewal = renewed.and_then(|renewed| (renewed - reconcile.start_time(at)).to_std().ok());
+        let previous_leader = until_renewal.unwrap_or_default().min(before_term);
         reporter.late_runs.report(LateRun {
             controller: reporter.controller,
             cronjob: reconcile.base().key.clone(),
             scheduled_time: at,
             delay,
-            no_leader,
-            before_reconcile: delay.saturating_sub(no_leader + reconciling),
+            previous_leader,
+            no_leader: before_term.saturating_sub(previous_leader),
+            before_reconcile: delay.saturating_sub(before_term + reconciling),
             held_by: reconcile.held_by(at),
             waits: Progress::current().map(|progress| progress.waits()).unwrap_or_default(),
         });

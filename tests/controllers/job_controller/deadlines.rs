@@ -15,7 +15,7 @@ fn started(world: &World, names: &[String], minute: u64) -> usize {
     names.iter().filter(|name| has_started(world, name, minute)).count()
 }
 
-fn election() -> Election {
+pub(super) fn election() -> Election {
     Election { namespace: "default".into(), name: "lease".into(), identity: "one".into(), timing: Timing::default() }
 }
 

@@ -81,6 +81,24 @@ async fn a_late_run_names_the_outage_and_the_policy_that_held_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_wait_under_the_previous_leader_is_not_called_an_outage() {
+    let (log, mut world) = (Log::capture(), World::new());
+    world.election = Some(super::deadlines::election());
+    restart_with_all_controllers(&mut world).await;
+    create_cronjob(&world, "c", json!({"concurrencyPolicy": "Forbid"})).await;
+    world.pass(150).await;
+    world.stop().await;
+    world.pass(5).await;
+    restart_with_all_controllers(&mut world).await;
+    world.pass(5).await;
+    world.succeed(&world.active(&job_name("c", 1)).await[0]).await;
+    world.pass(10).await;
+    let [late] = &log.lines("run started late")[..] else { panic!("not one late run") };
+    assert_eq!(["previous_leader_s", "no_leader_s"].map(|field| whole(&late[field])), [30, 5]);
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_request_is_logged_with_its_object_and_result_but_without_its_body() {
     let log = Log::capture();
     let world = with_both_controllers(World::new()).await;
