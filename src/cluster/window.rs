@@ -49,6 +49,8 @@ const DEADLINE_PROBES: usize = 5;
 /// How long a write waits before it asks for an extra probe. By then a serial webhook that can take [`PROBES`] requests
 /// within its timeout has responded.
 const EXTRA_AFTER: Duration = Duration::from_millis(2500);
+/// Nor does it ask while it has more time left than this, because extra probes slow the Pods of all namespaces.
+const NEAR_DEADLINE: Duration = Duration::from_secs(5 * 60);
 /// The limit for all probes together.
 const MOST_PROBES: usize = PROBES + 2 * RESERVED;
 /// How far a response may exceed its flow's lowest latency before it is assumed to have been queued.
@@ -171,8 +173,10 @@ impl Window {
             let _waiter = Waiter { window: self, kind, ticket, rank };
             self.grant(kind, &ticket.namespace);
             if ticket.has_deadline {
+                let left = ticket.send_by.map_or(Duration::ZERO, |deadline| self.clock.until(deadline));
+                let patience = left.saturating_sub(NEAR_DEADLINE).max(EXTRA_AFTER);
                 // Boxed, so that the timer does not enlarge the futures of other writes.
-                match Box::pin(timeout(EXTRA_AFTER, &mut receiver)).await {
+                match Box::pin(timeout(patience, &mut receiver)).await {
                     Ok(Ok(permit)) => return permit,
                     Ok(Err(_closed)) => continue,
                     Err(_elapsed) => self.ask_for_extra_probe(kind, &ticket.namespace, rank),

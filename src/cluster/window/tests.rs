@@ -252,3 +252,13 @@ async fn deadlines_do_not_overload_a_serial_webhook_that_copes_without_them() {
         assert!(longest < WEBHOOK_TIMEOUT, "{creates:?}: {longest:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_write_gets_an_extra_probe_only_once_its_deadline_is_near() {
+    let window = window();
+    let send_by = Some(WallTime::UNIX_EPOCH + Duration::from_secs(3600));
+    let ticket = Ticket { has_deadline: true, send_by, ..Ticket::new("test", "n".into(), Lane::Create) };
+    let start = window.clock.mono();
+    let _permits = join_all((0..DEADLINE_PROBES).map(|_| window.enter(JOBS.0, &ticket))).await;
+    assert_eq!((window.clock.mono() - start).as_secs(), 3300);
+}
