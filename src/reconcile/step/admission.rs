@@ -1,6 +1,8 @@
 //! Decides whether a CronJob's pending scheduled run starts now, given the policy annotations, the starting deadline
 //! and the concurrency policy. A run that does not start is recorded as blocked or skipped.
 
+use chrono::TimeDelta;
+
 use super::backlog::LASTING_OVERLOAD;
 use super::create::Launch;
 use super::phase::{Flow, Next, Phase, Purpose};
@@ -35,6 +37,9 @@ impl Phase for StartScheduled {
         self.0.purpose()
     }
 }
+
+/// What the wait after a failover leaves of a deadline, because all runs that have waited then queue at once.
+const TIME_TO_START: TimeDelta = TimeDelta::seconds(30);
 
 impl ReconcileState<'_> {
     /// Returns the scheduled time of the run to start, and records what happens to the other pending runs.
@@ -93,18 +98,18 @@ impl ReconcileState<'_> {
     }
 
     /// Until when the run scheduled at `at` spares a Job that may have finished during an outage (rule
-    /// `outage-spares-jobs`). It waits only if as much time remains afterwards, because all runs that have waited then
-    /// queue at once.
+    /// `outage-spares-jobs`). A longer deadline never leaves less time after the wait than a shorter one.
     fn end_of_failover_wait(&self, pending_runs: &PendingRuns, at: WallTime) -> Option<WallTime> {
         let until = self.job_status_stale_until()?;
         let failover = self.failover?;
         let Some(deadline) = pending_runs.deadline_of(at) else { return Some(until) };
-        let latest = deadline - ((deadline - failover.at) / 2).max(TOLERATED_DELAY);
-        if until <= latest {
-            return Some(until);
-        }
-        // Replacing that Job would report a success as a failure. Its completion ends the wait.
-        (failover.has_uncounted_success && latest > self.now).then_some(latest)
+        // Replacing a Job that has succeeded would report it as a failure. Its completion ends the wait.
+        let time_to_start = if failover.has_uncounted_success {
+            ((deadline - failover.at) / 2).max(TOLERATED_DELAY)
+        } else {
+            TIME_TO_START
+        };
+        Some(until.min(deadline - time_to_start)).filter(|end| *end > self.now)
     }
 
     /// Skips the run scheduled at `at` for good, for a `cause` that cannot be derived later.

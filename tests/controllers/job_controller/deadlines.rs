@@ -51,8 +51,8 @@ async fn runs_with_deadlines_behind_a_hanging_webhook_delay_no_other_namespace()
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_wait_after_a_failover_takes_at_most_half_of_the_time_to_the_deadline() {
-    for (deadline_s, waits) in [(8, false), (12, false), (13, false), (22, true)] {
+async fn the_wait_after_a_failover_leaves_a_longer_deadline_no_less_time() {
+    for (deadline_s, waits) in [(8, false), (12, false), (13, false), (23, false), (41, true)] {
         let mut world = World::new();
         world.election = Some(election());
         restart_with_all_controllers(&mut world).await;
