@@ -8,6 +8,7 @@ use super::Installation;
 use crate::client::{Client, Leader, collection};
 use crate::util::percent;
 
+const SUBCHART_ANNOTATION: &str = "cronjob-controller.dev/subchart";
 const CONTROLLERS: &str = "app.kubernetes.io/part-of=cronjob-controller,app.kubernetes.io/component=controller";
 
 /// The leader's Pod, or the Pod template of the controller's Deployment.
@@ -55,8 +56,7 @@ impl Workload {
 
     /// Whether an upgrade of its release with the chart of this version changes nothing but the values.
     pub(super) fn has_this_chart(&self) -> bool {
-        self.version() == Some(env!("CARGO_PKG_VERSION"))
-            && self.annotation("cronjob-controller.dev/subchart").is_none()
+        self.version() == Some(env!("CARGO_PKG_VERSION")) && self.annotation(SUBCHART_ANNOTATION).is_none()
     }
 
     pub(super) fn annotation(&self, key: &str) -> Option<&str> {
