@@ -119,7 +119,7 @@ impl Active<'_> {
             let last_sign = pod.running_since().max(pod.ended);
             !pod.is_deleting() && pod.stage >= PodStage::Started && (last_sign.is_none() || last_sign >= stuck.since)
         };
-        was_starting && !self.is_suspended() && !self.pods().any(has_started)
+        was_starting && self.state() != Some(JobState::Held) && !self.pods().any(has_started)
     }
 
     /// Whether the Job has no Pod, and none has failed.
