@@ -46,9 +46,26 @@ struct Receivers {
 }
 
 impl Receivers {
+    /// A notice about a receiver is true only during or just after an outage of it.
+    fn assert_was_down(&self, receiver: &Value) {
+        let now = self.recorder.now();
+        let own = event_outages(self.chaos).filter(|_| receiver == "cloudevents");
+        let was_down =
+            outages(self.chaos).chain(own).any(|(from, to)| (from + 4 * MINUTE..to + 5 * MINUTE).contains(&now));
+        assert!(was_down, "{receiver} is said to fail at {now} ms");
+    }
+
     fn accept(&self, request: &Request) -> Vec<String> {
         let json = || serde_json::from_str::<Value>(&request.body).unwrap();
         match &*request.receiver {
+            "alertmanager" if json()[0]["labels"]["alertname"] == "CronJobNotificationsFailing" => {
+                self.assert_was_down(&json()[0]["labels"]["receiver"]);
+                Vec::new()
+            }
+            "cloudevents" if json()["type"] == "dev.cronjob-controller.receiver.failing" => {
+                self.assert_was_down(&json()["data"]["receiver"]);
+                Vec::new()
+            }
             "alertmanager" => Vec::from_iter(json().as_array().unwrap().iter().map(|alert| {
                 let [name, namespace, cronjob] =
                     ["alertname", "namespace", "cronjob"].map(|label| alert["labels"][label].as_str().unwrap());
