@@ -129,7 +129,7 @@ fn labels_that_the_alerts_select_by_exist() {
                 metrics_of(expression).iter().filter_map(|m| Some((m, expression.split_once(m.as_str())?.1)))
             {
                 let Some(selector) = rest.strip_prefix('{') else { continue };
-                let stem = metric.strip_suffix("_bucket").unwrap_or(metric);
+                let stem = metric.strip_suffix("_bucket").or(metric.strip_suffix("_count")).unwrap_or(metric);
                 let mut labels = families()[stem].labels.clone();
                 // The scrape has no blocked or unhealthy CronJob, and so no sample with these labels.
                 labels.extend((stem == "cron_unhealthy").then(|| "health".to_owned()));
