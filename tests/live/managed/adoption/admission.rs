@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
+use super::assert_only_lacks_watchdog;
 use super::installed::{PREFIX, adopted, install, task};
 use crate::managed::cluster::assert_has;
 use crate::support::controlplane::ControlPlane;
@@ -35,7 +36,7 @@ async fn adopt_and_doctor_name_what_admission_does_to_our_jobs_and_pods() {
 fn without_webhooks_nothing_is_reported(plane: &ControlPlane) {
     plane.create_in("plain", &task("complete"));
     assert_eq!(plane.command(0, "adopt -n plain task"), "[1/1] cronjob.batch plain/task adopted\n");
-    assert_has(&plane.command(0, "doctor -n plain"), "no problems found");
+    assert_only_lacks_watchdog(&plane.command(0, "doctor -n plain"));
     assert_eq!(plane.items("jobs,pods -n plain"), [] as [Value; 0]);
 
     plane.ctl("create clusterrole reader --verb=get,list --resource=cronjobs,jobs,leases");
@@ -59,7 +60,7 @@ async fn a_dropped_sidecar_is_named(plane: &ControlPlane) {
     assert_has(&plane.command(1, "doctor -n injector"), expected);
 
     plane.ctl(&format!("annotate -n injector cronjob/task {PREFIX}job-controller=built-in"));
-    assert_has(&plane.command(0, "doctor -n injector"), "no problems found");
+    assert_only_lacks_watchdog(&plane.command(0, "doctor -n injector"));
     plane.make_due("injector");
     assert_eq!(plane.await_items("pods -n injector", 1).await[0]["spec"]["containers"][1]["name"], "proxy");
     plane.await_result("injector", "succeeded").await;

@@ -8,3 +8,10 @@ mod owners;
 mod release_name;
 mod status_writer;
 mod stopping;
+
+/// The installation of these tests has no receiver, and so no watchdog.
+#[track_caller]
+fn assert_only_lacks_watchdog(findings: &str) {
+    let warnings = Vec::from_iter(findings.lines().filter(|line| line.starts_with("warning: ")));
+    assert!(matches!(warnings[..], [only] if only.contains("there is no watchdog")), "{findings}");
+}

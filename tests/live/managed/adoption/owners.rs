@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::assert_only_lacks_watchdog;
 use super::installed::{PREFIX, adopted, install, task};
 use crate::managed::cluster::{APIS, DEADLINE, assert_has, cronjob, group, marks};
 use crate::support::controlplane::ControlPlane;
@@ -78,7 +79,7 @@ fn a_manifest_takes_the_marks_over(plane: &ControlPlane) {
     for deadline in ["300", "60"] {
         upgrade(plane, &marked(deadline)).unwrap();
     }
-    assert_has(&plane.command(0, "doctor"), "no problems found");
+    assert_only_lacks_watchdog(&plane.command(0, "doctor"));
     plane.command(0, "adopt chart");
     upgrade(plane, &chart(APIS[0], Some(30), false)).unwrap();
     assert_eq!(marks(&plane.json("get cronjob.batch/chart")), json!([null, 30, null]));
