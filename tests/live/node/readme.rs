@@ -62,7 +62,8 @@ fn the_watchdog_finds_the_leader(node: &Node) {
     node.wait_until("the watchdog to find the leader", || {
         node.kubectl(&["logs", &watchdog]).contains("found a steady leader")
     });
-    let single_check = node.kubectl(&["exec", &watchdog, "--", "/cronjob-controller", "watchdog"]);
+    let single_check =
+        node.run("kubectl", &["exec", "-n", &node.namespace, &watchdog, "--", "/cronjob-controller", "watchdog"]);
     assert!(single_check.starts_with(&format!("leader: {NAME}-")), "{single_check}");
 }
 
