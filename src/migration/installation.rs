@@ -42,12 +42,13 @@ impl Installation {
 
     /// How to turn an installation that only observes CronJobs into one that runs them, and keep its other settings.
     pub(super) fn upgrade_advice(&self, client: &Client) -> String {
-        const KUSTOMIZE: &str = "With kustomize, base your overlay on overlays/managed";
+        const WITHOUT_HELM: &str =
+            "Without Helm, apply deploy/install-managed.yaml, or base your overlay on overlays/managed";
         let release = self.workload.as_ref().and_then(Workload::release).unwrap_or("cronjob-controller");
         if self.workload.as_ref().is_some_and(|workload| !workload.has_this_chart()) {
             return format!(
                 "add cronJobs=marked and rbac.jobs=true to this chart's values in the Helm release {release}, and \
-                 upgrade it as you usually do. {KUSTOMIZE}"
+                 upgrade it as you usually do. {WITHOUT_HELM}"
             );
         }
         let helm = client.invocation.helm(&format!(
@@ -55,7 +56,7 @@ impl Installation {
              --set cronJobs=marked,rbac.jobs=true",
             self.service_account.namespace
         ));
-        format!("run `{helm}` and add both values to your values file. {KUSTOMIZE}")
+        format!("run `{helm}` and add both values to your values file. {WITHOUT_HELM}")
     }
 }
 
