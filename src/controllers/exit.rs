@@ -6,13 +6,12 @@ use std::time::Duration;
 use super::controller::Instances;
 use crate::cluster::Elector;
 use crate::model::WallTime;
-use crate::notify::{Notice, Notifier, Topic};
+use crate::notify::{Notifier, Topic};
 
 /// How long a replica on standby gets to acquire the released Lease.
 const SUCCESSOR_WITHIN: Duration = Duration::from_secs(3);
 /// A replica that is only replaced waits no longer than this to find that out.
 const READ_WITHIN: Duration = Duration::from_secs(1);
-const SEND_WITHIN: Duration = Duration::from_secs(5);
 
 /// Tells the default receivers of an uninstall that no hook has stopped, as during a rollback to the observer.
 pub(super) async fn announce_uninstall(
@@ -34,8 +33,7 @@ pub(super) async fn announce_uninstall(
          CronJobs that still need it: {dependent}. `kubectl cron doctor --all-namespaces` shows whether they run, and \
          how to release them."
     );
-    let notice = Notice { topic: Topic::ControllerDown, description, time: now, is_all_clear: false };
-    _ = tokio::time::timeout(SEND_WITHIN, notifier.send_notice(&notice)).await;
+    notifier.send_last_notice(Topic::ControllerDown, description, now).await;
 }
 
 /// Lets an observer announce its pending lapses, unless another replica takes over. Call it once the reconciles have

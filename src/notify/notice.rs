@@ -91,6 +91,22 @@ impl Topic {
 }
 
 impl Notifier {
+    /// Sends a notice before the process exits. It is logged too, because nothing can send it again.
+    pub(crate) async fn send_last_notice(&self, topic: Topic, description: String, time: WallTime) {
+        const SEND_WITHIN: Duration = Duration::from_secs(5);
+        tracing::warn!(alert = topic.alert_name(), description, "sending a notice before stopping");
+        let notice = Notice { topic, description, time, is_all_clear: false };
+        let Ok(deliveries) = tokio::time::timeout(SEND_WITHIN, self.send_notice(&notice)).await else {
+            tracing::warn!("not all receivers accepted the notice in time");
+            return;
+        };
+        for NoticeDelivery { receiver, error } in deliveries {
+            if let Some(error) = error {
+                tracing::warn!(receiver, %error, "cannot deliver a notice");
+            }
+        }
+    }
+
     /// Sends `notice` to each default receiver that takes it, except the one that it is about.
     pub(crate) async fn send_notice(&self, notice: &Notice) -> Vec<NoticeDelivery> {
         let Some(shared) = self.shared() else { return Vec::new() };

@@ -21,7 +21,7 @@ use self::lease::{LeaseWatch, READ_EVERY};
 use crate::client::LeaseState;
 use crate::clock::Clock;
 use crate::model::{ApiFailure, ObjectKey};
-use crate::notify::{Alarm, Notice, Notifier, Topic};
+use crate::notify::{Alarm, Notifier, Topic};
 
 /// When a single check gives up if failed reads keep it from a finding.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(8 * 60);
@@ -32,8 +32,6 @@ const UNCHECKED_AFTER: Duration = Duration::from_secs(10 * 60);
 const LONGEST_SHUTDOWN: Duration = Duration::from_secs(110);
 /// How long it then keeps sending the all-clear.
 const ALL_CLEAR_WITHIN: Duration = Duration::from_secs(15);
-/// How long it tries to say that there will be none.
-const LAST_NOTICE_WITHIN: Duration = Duration::from_secs(8);
 
 /// The result of reading the Lease, which is `None` if it does not exist or has never been held.
 type Read = Result<Option<LeaseState>, ApiFailure>;
@@ -119,8 +117,7 @@ pub(crate) async fn watch(
             "It was stopped during an alarm, as by an upgrade or a rollback, so no all-clear will follow. \
                            `kubectl cron doctor --all-namespaces` shows whether the outage is over."
                 .to_owned();
-        let notice = Notice { topic: Topic::ControllerUnchecked, description, time: clock.wall(), is_all_clear: false };
-        _ = timeout(LAST_NOTICE_WITHIN, notifier.send_notice(&notice)).await;
+        notifier.send_last_notice(Topic::ControllerUnchecked, description, clock.wall()).await;
     }
 }
 
