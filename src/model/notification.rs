@@ -211,6 +211,11 @@ pub(crate) struct JobSpan {
     pub(crate) ended: Option<WallTime>,
 }
 
+impl JobSpan {
+    /// The Job controller appends this many characters to the name of a Pod.
+    pub(crate) const POD_SUFFIX_LEN: usize = 5;
+}
+
 /// Everything that a receiver's message can contain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Notification {

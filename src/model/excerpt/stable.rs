@@ -6,9 +6,6 @@ use std::net::Ipv4Addr;
 use crate::model::{JobSpan, ObjectKey};
 use crate::util::pattern::Pattern;
 
-/// The Job controller appends this many characters to the name of a Pod.
-const POD_SUFFIX_LEN: usize = 5;
-
 /// What changes and is recognized by its form alone. The capture group is removed.
 static VOLATILE: Pattern = Pattern::new(
     r#"( \b (?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) \b
@@ -68,7 +65,7 @@ pub(crate) struct RunNames<'a> {
 impl RunNames<'_> {
     fn is_job_or_pod(&self, word: &str) -> bool {
         self.jobs.iter().any(|job| {
-            let is_pod = word.len() == job.pod_prefix_len + POD_SUFFIX_LEN
+            let is_pod = word.len() == job.pod_prefix_len + JobSpan::POD_SUFFIX_LEN
                 && job.name.get(..job.pod_prefix_len).is_some_and(|prefix| word.starts_with(prefix));
             word.contains(&*job.name) || is_pod
         })

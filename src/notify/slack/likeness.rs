@@ -1,10 +1,7 @@
 //! Decides which causes are so alike that they may come from one outage, such as refused connections to different
 //! hosts. That only paces the messages. What they show together is decided by the `CauseKey`.
 
-use crate::model::{Lapse, Notification, NotificationKind};
-
-/// The Job controller appends this many characters to the name of a Pod.
-const POD_SUFFIX_LEN: usize = 5;
+use crate::model::{JobSpan, Lapse, Notification, NotificationKind};
 
 /// What the problems of one outbreak have in common.
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -46,7 +43,7 @@ fn is_own_name(name: &str, notification: &Notification) -> bool {
     }
     notification.job.iter().chain(&notification.blocker).any(|job| {
         let last_part = job.name.rsplit('.').next().unwrap_or_default();
-        let is_pod = name.len() >= job.pod_prefix_len + POD_SUFFIX_LEN
+        let is_pod = name.len() >= job.pod_prefix_len + JobSpan::POD_SUFFIX_LEN
             && job.name.get(..job.pod_prefix_len).is_some_and(|prefix| name.starts_with(prefix));
         name.starts_with(last_part) || is_pod
     })
