@@ -19,7 +19,7 @@ pub(crate) enum Scenario {
     Memory,
     /// Every-minute CronJobs for many minutes on a real control plane, with the garbage collector and other CronJobs beside.
     Sustained,
-    /// On that control plane, many CronJobs due at once in one namespace, beside a quiet namespace.
+    /// On that control plane, many CronJobs due at once, beside quiet namespaces.
     Burst,
     /// On that control plane, from the end of a Pod until its Job is `Complete`.
     Completion,
@@ -69,7 +69,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "PATH", value_parser = program)]
     pub(crate) binary: Option<PathBuf>,
 
-    /// In `herd`: compare with another build of this controller.
+    /// In `herd` and `burst`: compare with another build of this controller.
     #[arg(long, value_name = "PATH", value_parser = program)]
     pub(crate) against: Option<PathBuf>,
 
@@ -89,8 +89,9 @@ pub(crate) struct Args {
     #[arg(long, value_name = "R", default_value_t = 2, value_parser = at_least_one)]
     pub(crate) replicas: usize,
 
-    /// In `herd`: how often everything is measured; figures are medians.
+    /// In `herd` and `burst`: how often everything is measured; 1 in `burst`. Figures are medians.
     #[arg(long, value_name = "P", default_value_t = 5, value_parser = at_least_one)]
+    #[arg(default_value_if("scenario", "burst", "1"))]
     pub(crate) pairs: usize,
 
     /// Idle seconds in `memory` (default: 60); Jobs in `completion` (20); Pods of the narrower Job in `wide-job` (2000).
@@ -123,19 +124,20 @@ pub(crate) struct Args {
 }
 
 /// Options that only some scenarios heed, and which do.
-const HEEDED: [(&str, &[Scenario]); 20] = {
+const HEEDED: [(&str, &[Scenario]); 21] = {
     use Scenario::{Burst, Completion, Herd, Memory, Sustained, WideJob};
     [
         ("cronjobs", &[Burst, Herd, Memory]),
-        ("namespaces", &[Sustained, Herd, Memory]),
+        ("namespaces", &[Sustained, Burst, Herd, Memory]),
         ("history", &[Herd, Memory]),
-        ("against", &[Herd]),
+        ("against", &[Herd, Burst]),
         ("run_history", &[Memory]),
         ("running_pods", &[Memory]),
         ("job_controller", &[Memory]),
         ("server", &[Herd, Memory]),
         ("replicas", &[Sustained, Burst, Completion]),
-        ("pairs", &[Herd]),
+        ("pairs", &[Herd, Burst]),
+        ("pod_seconds", &[Burst]),
         ("length", &[Memory, Completion, WideJob]),
         ("every", &[Herd]),
         ("plot", &[Burst, Sustained]),

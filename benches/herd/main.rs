@@ -7,7 +7,7 @@
 //!
 //! Invariants
 //! - Nothing is measured inside the subject: Jobs are seen on a watch of our own, writes are counted by the server, CPU and
-//!   memory by the kernel.
+//!   memory by the kernel. Only the waits by stage, which explain a burst, are its own metrics.
 //! - All subjects of a run get servers that were started afresh and filled alike, in turns.
 //! - Whatever is started ends with this process, also when it is killed.
 

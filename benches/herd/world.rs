@@ -45,17 +45,28 @@ pub(crate) struct Extras {
     marked: bool,
     run_history: bool,
     finished_pods: bool,
+    backoff_limit: u32,
 }
 
 impl Extras {
     pub(crate) fn of(args: &Args) -> Self {
         let realistic_template = matches!(args.scenario, Scenario::Sustained | Scenario::Burst);
-        Self { realistic_template, marked: false, run_history: args.run_history, finished_pods: args.job_controller }
+        Self {
+            realistic_template,
+            marked: false,
+            run_history: args.run_history,
+            finished_pods: args.job_controller,
+            backoff_limit: 2,
+        }
     }
 
     /// With the marks of adoption, if `marked`.
     pub(crate) fn adopted_if(self, marked: bool) -> Self {
         Self { marked, ..self }
+    }
+
+    pub(crate) fn without_retries(self) -> Self {
+        Self { backoff_limit: 0, ..self }
     }
 }
 
@@ -140,7 +151,7 @@ impl World {
                 "successfulJobsHistoryLimit": 10,
                 "jobTemplate": {
                     "metadata": {"labels": labels},
-                    "spec": {"backoffLimit": 2, "template": {
+                    "spec": {"backoffLimit": self.extras.backoff_limit, "template": {
                         "metadata": {"labels": labels},
                         "spec": pod,
                     }},

@@ -111,6 +111,25 @@ fn a_saved_burst_is_reported_by_its_waits_for_a_node_and_plotted() {
 }
 
 #[test]
+fn several_bursts_of_one_subject_are_reported_by_their_median_and_range() {
+    let folder = tempfile::tempdir().unwrap();
+    let saved = folder.path().join("burst.json").display().to_string();
+    let record = |(subject, node_s): (&str, f64)| {
+        let wait = json!({"job_s": 1.0, "node_s": node_s, "pod_end_s": 100.0, "job_end_s": 107.0, "is_skipped": false});
+        json!({"subject": subject, "namespaces": 400, "burst": [wait], "quiet": [], "plain_pods": [], "alarms": 0})
+    };
+    let runs = [("ours", 9.0), ("otherbuild", 50.0), ("ours", 2.0), ("ours", 3.0)];
+    std::fs::write(&saved, json!(runs.map(record)).to_string()).unwrap();
+    let report = measure(&["burst", "--from", &saved]);
+    let burst = &report["tables"]["the burst"];
+    let rows = ["ours", "ours, lowest", "ours, highest", "other build"];
+    assert_eq!(rows.map(|row| burst[row]["node p99 s"].as_f64().unwrap()), [3.0, 2.0, 9.0, 50.0]);
+    assert_eq!(burst["ours"]["counted p50 s"], 7.0);
+    assert!(report["tables"]["the quiet namespace"]["ours"]["node p99 s"].is_null(), "nothing was measured");
+    assert!(report["title"].as_str().unwrap().contains("in 400 namespaces"));
+}
+
+#[test]
 fn the_median_of_an_even_number_lies_in_the_middle() {
     assert_eq!(bench::figures::median([4.0, 1.0, 2.0, 9.0]), 3.0);
     assert_eq!(bench::figures::median([9.0, 1.0, 2.0]), 2.0);

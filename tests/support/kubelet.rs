@@ -97,11 +97,12 @@ impl Kubelet {
     }
 
     /// Writes the status of the Pod at `path` when the kubelet accepts it, when its container runs, when that has ended, and
-    /// when its sandbox is gone. The Pod succeeds after `runtime`, unless `deleted` is cancelled while it runs: then it fails and is removed.
+    /// when its sandbox is gone. The container exits after `runtime`, unless `deleted` is cancelled while it runs: then it fails and is removed.
     pub(crate) async fn run_timed(
         &self,
         path: &str,
         runtime: Duration,
+        exit_code: u8,
         deleted: CancellationToken,
     ) -> anyhow::Result<()> {
         let now = || rfc3339(Clock::system().wall(), 0);
@@ -122,7 +123,8 @@ impl Kubelet {
         self.write_status(path, status).await?;
 
         let killed = deleted.run_until_cancelled(tokio::time::sleep(runtime)).await.is_none();
-        let (phase, code, reason) = if killed { ("Failed", 143, "Error") } else { ("Succeeded", 0, "Completed") };
+        let code = if killed { 143 } else { exit_code };
+        let (phase, reason) = if code == 0 { ("Succeeded", "Completed") } else { ("Failed", "Error") };
         let end =
             json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": started, "finishedAt": now()}});
         self.write_status(path, json!({"conditions": ready(false), "containerStatuses": [container(&end)]})).await?;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use cronjob_controller::cluster::{Clients, Protocol, Timing, clients, load_config};
+use cronjob_controller::model::WallTime;
 use futures::FutureExt;
 use http::Method;
 use kube::Client;
@@ -14,6 +15,7 @@ use serde_json::{Value, json};
 
 use super::super::args::Args;
 use super::super::counts::{Counts, allocated_bytes, server_metrics};
+use super::super::figures::ratio;
 use super::super::process::{Usage, usage};
 use super::super::server::{ACCOUNT, BINARY, SYSTEM};
 use super::super::support::controlplane::{ControlPlane, Options, free_ports};
@@ -33,6 +35,7 @@ const UNTHROTTLED: [&str; 5] = [
     "--concurrent-job-syncs=64",
     "--concurrent-gc-syncs=64",
 ];
+const WAITS: &str = "api_request_wait_seconds";
 /// Half of what a Node holds.
 const RUNS_PER_NODE: usize = 55;
 const POLL: Duration = Duration::from_millis(200);
@@ -45,6 +48,7 @@ pub(super) struct Cluster {
     /// By the name of the log.
     processes: Vec<(String, u32)>,
     receiver: Receiver,
+    leader_metrics_port: Option<u16>,
 }
 
 /// Totals since the start.
@@ -63,14 +67,21 @@ impl Cluster {
         plane.start_controller_manager(CONTROLLERS, flags);
         let names = ["etcd", "kube-apiserver", "kube-controller-manager"].map(str::to_owned);
         let processes = names.into_iter().zip(plane.pids()).collect();
-        let mut this = Self { admin: plane.client().await, plane, processes, receiver: Receiver::start().await? };
+        let mut this = Self {
+            admin: plane.client().await,
+            plane,
+            processes,
+            receiver: Receiver::start().await?,
+            leader_metrics_port: None,
+        };
         this.plane.start_scheduler(args.sustained.scheduler_qps);
         this.processes.extend(this.plane.pids().last().map(|pid| ("kube-scheduler".to_owned(), *pid)));
         let nodes = 1 + (rate + OTHERS).div_ceil(RUNS_PER_NODE);
         let create = |number| create_node(this.admin.clone(), format!("node-{number}")).map(Ok);
         each(nodes, 16, create).await?;
-        if subject == Subject::Ours {
-            this.install(args).await?;
+        if subject.is_ours() {
+            let binary = if subject == Subject::OtherBuild { &args.against } else { &args.binary };
+            this.install(args, binary.as_deref().unwrap_or(Path::new(BINARY))).await?;
         }
         this.wait_for_garbage_collector().await?;
         Ok(this)
@@ -86,7 +97,7 @@ impl Cluster {
     }
 
     /// Applies the manifest, and runs the container of its Deployment as processes with its service account.
-    async fn install(&mut self, args: &Args) -> anyhow::Result<()> {
+    async fn install(&mut self, args: &Args, binary: &Path) -> anyhow::Result<()> {
         let manifest = args.sustained.manifest.display().to_string();
         let applied = self.plane.kubectl(&["create", "--validate=false", "-f", &manifest]);
         ensure!(applied.status.success(), "--manifest {manifest}: {}", String::from_utf8_lossy(&applied.stderr));
@@ -98,12 +109,14 @@ impl Cluster {
         std::fs::write(&configuration, self.receiver.configuration(&self.plane.path("url"))?.to_string())?;
         for replica in 0..args.replicas {
             let [probes, metrics] = free_ports();
-            let mut command = Command::new(args.binary.as_deref().unwrap_or(Path::new(BINARY)));
+            self.leader_metrics_port.get_or_insert(metrics);
+            let mut command = Command::new(binary);
             command.args(&flags).arg("--kubeconfig").arg(&kubeconfig).args([
                 format!("--config={}", configuration.display()),
                 format!("--leader-elect-resource-namespace={SYSTEM}"),
                 format!("--health-probe-bind-address=127.0.0.1:{probes}"),
                 format!("--metrics-bind-address=127.0.0.1:{metrics}"),
+                "--metrics-secure=false".to_owned(),
             ]);
             let name = if replica == 0 { OURS.to_owned() } else { format!("standby-{replica}") };
             self.spawn(&name, &mut command);
@@ -150,7 +163,26 @@ impl Cluster {
         Ok(())
     }
 
-    /// The number of notifications since the last call.
+    pub(super) fn failure_received_at(&self) -> Option<WallTime> {
+        self.receiver.failure_received_at()
+    }
+
+    /// The mean wait of our leader's requests in each stage that they have reached.
+    pub(super) async fn mean_stage_waits(&self) -> anyhow::Result<BTreeMap<String, f64>> {
+        let Some(port) = self.leader_metrics_port else { return Ok(BTreeMap::new()) };
+        let (code, metrics) = get_plain(port, "/metrics").await?;
+        ensure!(code == 200, "the leader's metrics: {code}");
+        let by_stage = |suffix: &str| -> BTreeMap<&str, f64> {
+            let prefix = format!("{WAITS}_{suffix}{{stage=\"");
+            let series = metrics.lines().filter_map(|line| line.strip_prefix(&prefix)?.split_once("\"} "));
+            series.filter_map(|(stage, value)| Some((stage, value.parse().ok()?))).collect()
+        };
+        let counts = by_stage("count");
+        let mean = |(stage, sum): (&str, f64)| Some((stage.to_owned(), ratio(sum, *counts.get(stage)?)?));
+        Ok(by_stage("sum").into_iter().filter_map(mean).collect())
+    }
+
+    /// The number of alarms since the last call.
     pub(super) fn take_alarms(&self) -> usize {
         self.receiver.take()
     }

@@ -61,7 +61,7 @@ async fn measure(args: &Args, subject: Subject) -> anyhow::Result<Vec<f64>> {
 async fn start_pods(client: &Client, subject: Subject, count: usize) -> anyhow::Result<Vec<String>> {
     create_namespace(client, NAMESPACE).await?;
     for number in 0..count {
-        let managed_by = (subject == Subject::Ours).then_some(MANAGED_BY);
+        let managed_by = subject.is_ours().then_some(MANAGED_BY);
         let spec = json!({"managedBy": managed_by, "template": {"spec": realistic_pod()}});
         let job = json!({"metadata": {"name": format!("work-{number}")}, "spec": spec});
         send(client, Method::POST, &format!("/apis/batch/v1/namespaces/{NAMESPACE}/jobs"), JSON, job.to_string())

@@ -13,10 +13,11 @@ use serde::{Deserialize, Serialize};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
+use super::super::args::Args;
 use super::super::counts::Counts;
 use super::super::figures::{quantile, sorted};
 use super::super::support::kubelet::Kubelet;
-use super::super::watch::{METADATA, WHOLE, watch};
+use super::super::watch::{WHOLE, watch};
 use super::super::world::create_namespace;
 use super::cluster::Cluster;
 use super::plain_pods::{self, PlainPod, PlainPods};
@@ -27,12 +28,12 @@ pub(super) const OTHER: &str = "other";
 /// The same for the every-minute CronJobs of the subject, and for those that are due once.
 pub(super) const LOAD: &str = "load";
 pub(super) const DAILY: &str = "daily";
-/// The same for a burst.
+/// The same for a burst, and for the CronJob whose Pod fails.
 pub(super) const BURST: &str = "burst";
+pub(super) const FAILING: &str = "failing";
 
-/// How long a container runs, and how long one of a burst does.
+/// How long a container runs, except in a burst.
 const RUNTIME: Duration = Duration::from_secs(15);
-const BURST_RUNTIME: Duration = Duration::from_secs(60);
 
 pub(super) struct Observer {
     shared: Arc<Shared>,
@@ -44,6 +45,7 @@ struct Shared {
     kubelet: Kubelet,
     /// A real cluster has many kubelets, so the other Pods do not queue behind the writes for a burst.
     burst_kubelet: Kubelet,
+    burst_runtime: Duration,
     plain_pods: Arc<PlainPods>,
     clock: Clock,
     stop: CancellationToken,
@@ -69,13 +71,18 @@ struct Ledger {
 struct Run {
     job_s: Option<f64>,
     node_s: Option<f64>,
+    pod_end_s: Option<f64>,
+    job_end_s: Option<f64>,
 }
 
-/// Seconds from a scheduled time until the run, or the next one if it was skipped, had a Job and a Pod on a node.
+/// Seconds from a scheduled time until the run, or the next one if it was skipped, had a Job and a Pod on a node,
+/// and until those had ended.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Wait {
     pub(super) job_s: f64,
     pub(super) node_s: f64,
+    pub(super) pod_end_s: Option<f64>,
+    pub(super) job_end_s: Option<f64>,
     pub(super) is_skipped: bool,
 }
 
@@ -91,6 +98,7 @@ struct Frame {
 struct Object {
     metadata: Metadata,
     spec: Spec,
+    status: Status,
     reason: String,
     count: u64,
     series: Series,
@@ -114,6 +122,18 @@ struct Spec {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
+struct Status {
+    phase: String,
+    conditions: Vec<Condition>,
+}
+
+#[derive(Deserialize)]
+struct Condition {
+    r#type: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Series {
     count: u64,
 }
@@ -122,7 +142,7 @@ type Handler = fn(&Arc<Shared>, &mut Ledger, Frame) -> anyhow::Result<()>;
 
 impl Observer {
     /// Also starts the stream of plain Pods. Must start before there are Jobs or Pods.
-    pub(super) async fn start(cluster: &Cluster) -> anyhow::Result<Self> {
+    pub(super) async fn start(args: &Args, cluster: &Cluster) -> anyhow::Result<Self> {
         // A watch that shared its connection with a busy kubelet would lag.
         let (clients, for_burst) = (cluster.clients().await?, cluster.clients().await?);
         let stop = CancellationToken::new();
@@ -131,16 +151,17 @@ impl Observer {
             ledger: Mutex::default(),
             kubelet: Kubelet::new(clients.requests.clone()),
             burst_kubelet: Kubelet::new(for_burst.requests),
+            burst_runtime: Duration::from_secs(args.sustained.pod_seconds.into()),
             plain_pods: Arc::new(PlainPods::new(clients.requests.clone())),
             clock: Clock::system(),
             stop,
         });
-        let watches: [(_, _, Handler); 3] = [
-            ("/apis/batch/v1/jobs", METADATA, on_job),
-            ("/api/v1/pods", WHOLE, on_pod),
-            ("/api/v1/events?fieldSelector=type%3DWarning", WHOLE, on_warning),
+        let watches: [(_, Handler); 3] = [
+            ("/apis/batch/v1/jobs", on_job),
+            ("/api/v1/pods", on_pod),
+            ("/api/v1/events?fieldSelector=type%3DWarning", on_warning),
         ];
-        for (path, accept, handler) in watches {
+        for (path, handler) in watches {
             let shared = shared.clone();
             let take = move |lines: Bytes| {
                 let mut ledger = shared.ledger();
@@ -150,7 +171,7 @@ impl Observer {
                     }
                 }
             };
-            guards.push(watch(&clients.watches, path, accept, take).await?);
+            guards.push(watch(&clients.watches, path, WHOLE, take).await?);
         }
         create_namespace(&clients.requests, plain_pods::NAMESPACE).await?;
         TaskTracker::new().spawn(shared.stop.clone().run_until_cancelled_owned(shared.plain_pods.clone().run()));
@@ -191,13 +212,19 @@ impl Observer {
         }
     }
 
-    /// The wait of the run of `cronjob` at `due`, once that has ended.
+    /// The wait of the run of `cronjob` at `due`, once its Job has finished.
     pub(super) fn wait(&self, cronjob: &str, due: WallTime) -> Option<Wait> {
         let (ledger, minute) = (self.shared.ledger(), due.timestamp() / 60);
         let mut later_minutes = ledger.runs.range(minute..);
         let (started, run) = later_minutes.find_map(|(started, runs)| Some((started, runs.get(cronjob)?)))?;
         let skipped_s = ((started - minute) * 60) as f64;
-        Some(Wait { job_s: skipped_s + run.job_s?, node_s: skipped_s + run.node_s?, is_skipped: *started != minute })
+        Some(Wait {
+            job_s: skipped_s + run.job_s?,
+            node_s: skipped_s + run.node_s?,
+            pod_end_s: Some(skipped_s + run.pod_end_s?),
+            job_end_s: Some(skipped_s + run.job_end_s?),
+            is_skipped: *started != minute,
+        })
     }
 
     /// The plain Pods that were requested from `start` until before `end`.
@@ -213,9 +240,8 @@ impl Shared {
 }
 
 fn parse(line: &[u8]) -> anyhow::Result<Frame> {
-    let frame: Frame = serde_json::from_slice(line)?;
-    anyhow::ensure!(frame.r#type != "ERROR", "{}", String::from_utf8_lossy(line));
-    Ok(frame)
+    // In an error event, `status` is a string.
+    serde_json::from_slice(line).with_context(|| String::from_utf8_lossy(line).into_owned())
 }
 
 fn count(stored: &mut Stored, frame: &Frame) {
@@ -239,6 +265,9 @@ fn on_job(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
     count(&mut ledger.jobs, &frame);
     let (run, late_s) = run_of(shared, ledger, &frame.object.metadata.name)?;
     run.job_s.get_or_insert(late_s);
+    if frame.object.status.conditions.iter().any(|condition| matches!(&*condition.r#type, "Complete" | "Failed")) {
+        run.job_end_s.get_or_insert(late_s);
+    }
     Ok(())
 }
 
@@ -257,7 +286,7 @@ fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
         return Ok(());
     }
     count(&mut ledger.pods, &frame);
-    let Object { metadata, spec, .. } = frame.object;
+    let Object { metadata, spec, status, .. } = frame.object;
     if frame.r#type == "DELETED" {
         ledger.running.remove(&metadata.uid);
         return Ok(());
@@ -267,11 +296,12 @@ fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
     }
     let (run, late_s) = run_of(shared, ledger, metadata.generate_name.trim_end_matches('-'))?;
     run.node_s.get_or_insert(late_s);
-    let is_burst = metadata.namespace.starts_with(BURST);
+    if matches!(&*status.phase, "Succeeded" | "Failed") {
+        run.pod_end_s.get_or_insert(late_s);
+    }
     let deleted = ledger.running.entry(metadata.uid).or_insert_with(|| {
-        let path = format!("/api/v1/namespaces/{}/pods/{}", metadata.namespace, metadata.name);
         let deleted = CancellationToken::new();
-        TaskTracker::new().spawn(tend(shared.clone(), path, is_burst, deleted.clone()));
+        TaskTracker::new().spawn(tend(shared.clone(), metadata.namespace, metadata.name, deleted.clone()));
         deleted
     });
     if metadata.deletion_grace_period_seconds > 0 {
@@ -280,9 +310,13 @@ fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
     Ok(())
 }
 
-async fn tend(shared: Arc<Shared>, path: String, is_burst: bool, deleted: CancellationToken) {
-    let (kubelet, runtime) = if is_burst { (&shared.burst_kubelet, BURST_RUNTIME) } else { (&shared.kubelet, RUNTIME) };
-    let life = kubelet.run_timed(&path, runtime, deleted);
+async fn tend(shared: Arc<Shared>, namespace: String, name: String, deleted: CancellationToken) {
+    let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
+    let exit_code = u8::from(namespace.starts_with(FAILING));
+    let is_burst = namespace.starts_with(BURST);
+    let (kubelet, runtime) =
+        if is_burst { (&shared.burst_kubelet, shared.burst_runtime) } else { (&shared.kubelet, RUNTIME) };
+    let life = kubelet.run_timed(&path, runtime, exit_code, deleted);
     if let Some(Err(error)) = shared.stop.run_until_cancelled(life).await {
         shared.ledger().error.get_or_insert(error.context("the fake kubelet"));
     }

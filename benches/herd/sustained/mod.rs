@@ -44,14 +44,22 @@ pub(crate) enum Subject {
     Default,
     /// The built-in controllers with 64 workers each and no rate limit.
     Unthrottled,
+    /// Like `Ours`, with the binary of `--against`.
+    #[value(skip)]
+    OtherBuild,
 }
 
 impl Subject {
+    fn is_ours(self) -> bool {
+        matches!(self, Self::Ours | Self::OtherBuild)
+    }
+
     fn name(self) -> &'static str {
         match self {
             Self::Ours => "ours",
             Self::Default => "built-in default",
             Self::Unthrottled => "built-in unthrottled",
+            Self::OtherBuild => "other build",
         }
     }
 }
@@ -70,6 +78,10 @@ pub(crate) struct Options {
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..=60))]
     minutes: u8,
 
+    /// In `burst`: for how many seconds its Pods run.
+    #[arg(long, value_name = "N", default_value_t = 60)]
+    pod_seconds: u16,
+
     /// In `sustained` and `burst`: kube-scheduler's rate limit, with twice as much burst. The default is its own.
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = at_least_one)]
     scheduler_qps: usize,
@@ -83,7 +95,7 @@ pub(crate) struct Options {
     save: Option<PathBuf>,
 
     /// In `sustained` and `burst`: report and plot these files of --save instead of measuring.
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["subjects", "rates", "minutes", "scheduler_qps", "manifest", "save", "binary"])]
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["subjects", "rates", "minutes", "scheduler_qps", "manifest", "save", "binary", "against", "pairs", "pod_seconds"])]
     from: Vec<PathBuf>,
 }
 
@@ -136,7 +148,7 @@ async fn measure(args: &Args, subject: Subject, rate: usize, earlier: &[Record])
     };
     eprintln!("{}: starting the control plane", record.name());
     let mut cluster = Cluster::start(args, subject, rate).await?;
-    let observer = Observer::start(&cluster).await?;
+    let observer = Observer::start(args, &cluster).await?;
     let first = create_cronjobs(args, &cluster, subject, rate).await?;
     eprintln!("{}: the first runs are due at {first}", record.name());
     tokio::time::sleep(clock.until(first - MARGIN)).await;
@@ -186,7 +198,7 @@ async fn create_cronjobs(args: &Args, cluster: &Cluster, subject: Subject, rate:
         schedule: Schedule::EveryMinute,
         extras: Extras::of(args).adopted_if(marked),
     };
-    world(ledger::LOAD, rate, args.namespaces, subject == Subject::Ours).create(&client, "load").await?;
+    world(ledger::LOAD, rate, args.namespaces, subject.is_ours()).create(&client, "load").await?;
     world(ledger::OTHER, OTHERS, 1, false).create(&client, "others").await?;
     let first = next_minute()?;
     if first != expected {
@@ -194,7 +206,7 @@ async fn create_cronjobs(args: &Args, cluster: &Cluster, subject: Subject, rate:
     }
     // The first minute has none, because it may be about to begin.
     for minute in 1..args.sustained.minutes {
-        let busy = world(ledger::LOAD, 1, 1, subject == Subject::Ours);
+        let busy = world(ledger::LOAD, 1, 1, subject.is_ours());
         let daily = World { schedule: Schedule::At(first + MINUTE * minute.into()), ..busy };
         daily.create_named(&client, &format!("{}-{minute}", ledger::DAILY)).await?;
     }

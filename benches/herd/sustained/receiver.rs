@@ -1,16 +1,20 @@
-//! A receiver of CloudEvents that counts the notifications of our controller. All runs of a benchmark succeed, so each
-//! one is an alarm, or the end of one.
+//! A receiver of CloudEvents that counts the notifications of our controller. Only one CronJob of a benchmark fails, so
+//! each notification about another is an alarm, or the end of one.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::routing::post;
+use cronjob_controller::clock::Clock;
+use cronjob_controller::model::WallTime;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
+
+use super::ledger::FAILING;
 
 /// How many notifications of each count are printed.
 const PRINTED: usize = 3;
@@ -18,6 +22,7 @@ const PRINTED: usize = 3;
 pub(super) struct Receiver {
     url: String,
     received: Arc<AtomicUsize>,
+    failure_at: Arc<OnceLock<WallTime>>,
     _stop: DropGuard,
 }
 
@@ -27,15 +32,19 @@ impl Receiver {
         let url = format!("http://{}/", listener.local_addr()?);
         let received = Arc::new(AtomicUsize::new(0));
         let counter = received.clone();
+        let failure_at = Arc::new(OnceLock::new());
+        let first_failure = failure_at.clone();
         let count = async move |event: String| {
-            if counter.fetch_add(1, Ordering::Relaxed) < PRINTED {
+            if is_expected_failure(&event) {
+                first_failure.get_or_init(|| Clock::system().wall());
+            } else if counter.fetch_add(1, Ordering::Relaxed) < PRINTED {
                 eprintln!("alarm: {event}");
             }
         };
         let stop = CancellationToken::new();
         let server = axum::serve(listener, Router::new().route("/", post(count))).into_future();
         TaskTracker::new().spawn(stop.clone().run_until_cancelled_owned(server));
-        Ok(Self { url, received, _stop: stop.drop_guard() })
+        Ok(Self { url, received, failure_at, _stop: stop.drop_guard() })
     }
 
     /// The controller's configuration, with this as the default receiver. The URL is written to `url_file`.
@@ -48,8 +57,18 @@ impl Receiver {
         }))
     }
 
-    /// The number of notifications since the last call.
+    pub(super) fn failure_received_at(&self) -> Option<WallTime> {
+        self.failure_at.get().copied()
+    }
+
+    /// The number of alarms since the last call.
     pub(super) fn take(&self) -> usize {
         self.received.swap(0, Ordering::Relaxed)
     }
+}
+
+fn is_expected_failure(event: &str) -> bool {
+    let event: Value = serde_json::from_str(event).unwrap_or_default();
+    let is_about_failing = event["subject"].as_str().is_some_and(|subject| subject.starts_with(FAILING));
+    is_about_failing && event["type"] == "dev.cronjob-controller.run.failed"
 }
