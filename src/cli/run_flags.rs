@@ -37,7 +37,7 @@ pub(crate) struct RunFlags {
     observe: Observed,
 
     /// Let the Job controller create Pods only as fast as their scheduler takes them, and at least 20 a second, so that
-    /// a burst delays no other Pod.
+    /// a burst does not fill the scheduler's queue.
     #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1)]
     #[arg(require_equals = true, action = ArgAction::Set, help_heading = "Controllers")]
     wait_for_scheduler: bool,

@@ -144,7 +144,11 @@ pub(crate) struct LaneMetrics {
 
 impl LaneMetrics {
     fn register(&self, registry: &mut Registry) {
-        registry.register("api_requests_in_flight", "Requests in flight, by lane", self.in_flight.clone());
+        registry.register(
+            "api_requests_in_flight",
+            "Requests that are in flight or wait for --kube-api-qps, by lane",
+            self.in_flight.clone(),
+        );
         registry.register("api_requests_queued", "Queued requests, by lane", self.queued.clone());
         registry.register("api_requests_limit", "Current limit on requests in flight", self.limit.clone());
     }
