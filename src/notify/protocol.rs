@@ -2,7 +2,8 @@
 //! of a type, and a `Dispatcher` has the state of one receiver.
 //!
 //! To add a type, implement both in a file of its own, add a variant to `ReceiverType`, and map the variant in
-//! `ReceiverType::protocol`.
+//! `ReceiverType::protocol`. A type that needs a new variant of `Batch` also has to handle it in `state.rs` and
+//! `worker.rs`.
 
 use std::path::Path;
 use std::sync::Arc;

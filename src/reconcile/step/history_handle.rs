@@ -1,6 +1,9 @@
 //! [`HistoryHandle`], the restricted view of a reconcile that the monitor (`crate::monitor`) gets. Through it the
 //! monitor reads the CronJob and its run history, edits the state of the reports, and adds to the log of runs. It
-//! cannot reach the phases, the status, the requests or the state that decides runs, so reporting cannot change a run.
+//! cannot reach the phases, change the status or send a request.
+//!
+//! Some of what it records is read by later decisions: `after` needs the outcomes of an observed upstream, for example.
+//! So the monitor must record only what has happened. The handle does not enforce that.
 
 use std::sync::Arc;
 
