@@ -11,7 +11,7 @@ mod tests;
 use std::time::Duration;
 
 use chrono::SecondsFormat;
-use futures::future::join3;
+use futures::future::{join, join3};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -32,6 +32,8 @@ const UNCHECKED_AFTER: Duration = Duration::from_secs(10 * 60);
 const LONGEST_SHUTDOWN: Duration = Duration::from_secs(110);
 /// How long it then keeps sending the all-clear.
 const ALL_CLEAR_WITHIN: Duration = Duration::from_secs(15);
+/// Replicas that are stopped together with the watchdog may renew the Lease for this long while they finish requests.
+const REPLICAS_STOP_WITHIN: Duration = Duration::from_secs(27);
 
 /// The result of reading the Lease, which is `None` if it does not exist or has never been held.
 type Read = Result<Option<LeaseState>, ApiFailure>;
@@ -105,19 +107,45 @@ pub(crate) async fn watch(
                 sleep(READ_EVERY).await;
             }
         };
-        _ = timeout(LONGEST_SHUTDOWN, all_clear).await;
+        let dispensable = timeout(LONGEST_SHUTDOWN, wait_until_dispensable(clock, &read));
+        let (_, dispensable) = join(timeout(LONGEST_SHUTDOWN, all_clear), dispensable).await;
+        dispensable.is_ok()
     };
-    tokio::select! {
+    let is_dispensable = tokio::select! {
         biased;
-        () = shut_down => {}
-        ((), (), ()) = join3(judge, down.announce(notifier), unchecked.announce(notifier)) => {}
-    }
-    if down.is_open() {
-        let description =
-            "It was stopped during an alarm, as by an upgrade or a rollback, so no all-clear will follow. \
-                           `kubectl cron doctor --all-namespaces` shows whether the outage is over."
-                .to_owned();
-        notifier.send_last_notice(Topic::ControllerUnchecked, description, clock.wall()).await;
+        is_dispensable = shut_down => is_dispensable,
+        ((), (), ()) = join3(judge, down.announce(notifier), unchecked.announce(notifier)) => true,
+    };
+    let circumstance = if down.is_open() {
+        "It was stopped during an alarm, as by an upgrade or a rollback, so no all-clear will follow."
+    } else if !is_dispensable {
+        "It was stopped while it could not confirm that the controller has a leader, as when all Deployments of the \
+         namespace are scaled to zero. Adopted CronJobs may not run."
+    } else {
+        return;
+    };
+    let description =
+        format!("{circumstance} `kubectl cron doctor --all-namespaces` shows whether the controller is running.");
+    notifier.send_last_notice(Topic::ControllerUnchecked, description, clock.wall()).await;
+}
+
+/// Returns once a stopped watchdog may exit silently: a leader has outlasted the stop, or the watchdog has lost its
+/// permissions, as in an uninstall.
+async fn wait_until_dispensable(clock: &Clock, read: &impl AsyncFn() -> Read) {
+    let replicas_stopped_at = clock.mono() + REPLICAS_STOP_WITHIN;
+    let mut last_renewal = None;
+    loop {
+        match read().await {
+            Err(failure) if matches!(failure.code, 401 | 403) => return,
+            Ok(Some(lease)) if clock.mono() >= replicas_stopped_at && !lease.holder.is_empty() => {
+                if last_renewal.is_some_and(|renewed| renewed != lease.renewed) {
+                    return;
+                }
+                last_renewal = Some(lease.renewed);
+            }
+            Ok(_) | Err(_) => {}
+        }
+        sleep(READ_EVERY).await;
     }
 }
 

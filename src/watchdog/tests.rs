@@ -164,7 +164,7 @@ async fn an_outage_gets_an_alarm_reminders_and_one_all_clear() {
     assert_ne!(ids[0].split(' ').nth(1), ids[1].split(' ').nth(1));
     let alerts = receivers.told("alertmanager", "/0/endsAt");
     assert_eq!((alerts.len(), alerts.last().unwrap().as_str()), (15, "71 2026-03-01T09:31:00Z"));
-    assert_eq!(receivers.second(), 4 * 3600);
+    assert_eq!(receivers.second(), 4 * 3600 + 30);
 }
 
 #[tokio::test(start_paused = true)]
@@ -186,6 +186,27 @@ async fn a_watchdog_that_must_stop_before_the_all_clear_says_so() {
     let receivers = watch_until(600, 0, outage_until(9000)).await;
     assert_eq!(receivers.events(), ["3 controller.down", "11 controller.unchecked"]);
     assert_eq!(receivers.second(), 710);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watchdog_that_is_scaled_to_zero_with_the_replicas_says_so() {
+    for released_at in [590, 600, 625] {
+        let read = |now| if now < released_at { held("a", -3600, now) } else { held("", released_at, released_at) };
+        assert_eq!(watch_until(600, 0, read).await.events(), ["11 controller.unchecked"], "{released_at}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watchdog_that_is_uninstalled_or_drained_with_the_leader_says_nothing() {
+    let forbidden = || Err(ApiFailure { code: 403, ..ApiFailure::no_answer() });
+    let uninstalled = watch_until(600, 0, |now| if now < 601 { held("a", -3600, now) } else { forbidden() }).await;
+    assert_eq!((uninstalled.events(), uninstalled.second()), (Vec::new(), 603));
+    let drained = |now| match now {
+        ..600 => held("a", -3600, now),
+        600..690 => held("", 600, 600),
+        _ => held("b", 690, now),
+    };
+    assert_eq!(watch_until(600, 0, drained).await.events(), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
