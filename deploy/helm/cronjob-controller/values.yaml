@@ -34,6 +34,8 @@ uninstallCheck:
 # cronJobs: marked, a default receiver other than Healthchecks, leader election, rbac.create and serviceAccount.create.
 watchdog:
   create: true
+  # Needs `list` on ResourceQuotas for the user who runs Helm.
+  checkQuota: true
 
 image:
   repository: cronjob-controller

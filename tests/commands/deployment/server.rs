@@ -204,11 +204,12 @@ fn the_watchdog_is_added_only_if_a_quota_leaves_room_for_a_rolling_update(plane:
     let receivers =
         r#"--set-json=notifications.receivers=[{"name":"a","type":"slack","secretName":"a","default":true}]"#;
     plane.kubectl_ok(&["create", "namespace", "tight"]);
-    for (hard, needed) in [
-        ("pods=3", Some("4")),
-        ("limits.memory=1.5Gi", Some("1744830464")),
-        ("cpu=150m", Some("0.16")),
-        ("pods=4,limits.memory=1664Mi,requests.cpu=160m,memory=1Ti,services=1", None),
+    for (hard, is_checked, needed) in [
+        ("pods=3", true, Some("4")),
+        ("pods=3", false, None),
+        ("limits.memory=1.5Gi", true, Some("1664Mi")),
+        ("cpu=150m", true, Some("0.16")),
+        ("pods=4,limits.memory=1664Mi,requests.cpu=160m,memory=1Ti,services=1", true, None),
     ] {
         plane.kubectl_ok(&["create", "quota", "q", "-n", "tight", "--hard", hard]);
         let mut helm = Command::new(find("helm"));
@@ -222,7 +223,7 @@ fn the_watchdog_is_added_only_if_a_quota_leaves_room_for_a_rolling_update(plane:
             "--dry-run=server",
             "--set=cronJobs=marked,replicaCount=2",
         ]);
-        let output = helm.arg(receivers).output().unwrap();
+        let output = helm.arg(receivers).arg(format!("--set=watchdog.checkQuota={is_checked}")).output().unwrap();
         let error = spoken(&output).1;
         assert_eq!(output.status.success(), needed.is_none(), "{hard}: {error}");
         assert!(needed.is_none_or(|needed| error.contains(&format!("Raise it to {needed},"))), "{error}");

@@ -24,7 +24,9 @@
 {{- $needed := addf (mulf $use.replica $.Values.replicaCount) $use.watchdog (ternary $use.replica $use.watchdog $needsSurge) -}}
 {{- if and (float64 $use.watchdog) (gt $needed (include "cc.milli" $hard | float64)) -}}
 {{- $problem := printf "ResourceQuota %s: %s is %v, which is too little for the replicas, the watchdog and one more Pod during an upgrade." $quota.metadata.name $resource $hard -}}
-{{- fail (printf "%s Raise it to %.12g, or pass --set watchdog.create=false" $problem (divf $needed 1000)) -}}
+{{- $inMebibytes := printf "%.0fMi" (ceil (divf $needed 1000 0x1p20)) -}}
+{{- $quantity := hasSuffix "memory" $resource | ternary $inMebibytes (printf "%.12g" (divf $needed 1000)) -}}
+{{- fail (printf "%s Raise it to %s, or pass --set watchdog.create=false" $problem $quantity) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -39,7 +39,7 @@ limits:
 {{- end -}}
 
 {{- if include "cc.hasWatchdog" . }}
-{{- include "cc.checkQuota" . }}
+{{- if ne (toString (.Values.watchdog).checkQuota) "false" }}{{ include "cc.checkQuota" . }}{{ end }}
 {{- $name := include "cc.watchdogName" . }}
 {{- $notifications := include "cc.notifications" . | fromYaml }}
 {{- $contexts := include "cc.securityContexts" . | fromYaml }}
