@@ -30,8 +30,8 @@ pub(super) async fn announce_uninstall(
     }
     let description = format!(
         "A replica has stopped and lost its permissions, as in an uninstall, so no further message may follow. \
-         CronJobs that still need it: {dependent}. `kubectl cron doctor --all-namespaces` shows whether they run, and \
-         how to release them."
+         CronJobs that still need it: at least {dependent}. `kubectl cron doctor --all-namespaces` shows whether they \
+         run, and how to release them."
     );
     notifier.send_last_notice(Topic::ControllerDown, description, now).await;
 }

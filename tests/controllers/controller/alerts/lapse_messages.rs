@@ -162,6 +162,6 @@ async fn a_replica_that_is_uninstalled_without_the_hook_says_so_and_one_that_is_
         replica.stop().await;
         let requests = accepted.requests.lock().unwrap().clone();
         assert_eq!(requests.len(), posts, "{code}, adopted: {is_adopted}");
-        assert!(requests.iter().all(|request| request.body.contains("CronJobs that still need it: 1.")));
+        assert!(requests.iter().all(|request| request.body.contains("CronJobs that still need it: at least 1.")));
     }
 }
