@@ -35,8 +35,12 @@ static PLURAL: Pattern = Pattern::new(r"\A (?: [a-z]{2,} [a-hj-rtv-z] s | of | o
 /// The words after which a number is a code or a port, or names a part of a system.
 static BEFORE_CODE: Pattern = Pattern::new(
     r"(?i) (?: \A|[_.]|(?-i:[a-z]P) ) p?ort \z | (?: status | code | errno | error | exception | state ) \z
+    | \A (?: d | r | db | pg | dst | dest | remote | server | target ) port \z
     | \A (?: err | https? | 1\.[01] | signal | rc | version | shard | partition | broker | node | replica ) \z",
 );
+/// The words after which the number of an HTTP status is that status, whatever follows it.
+static BEFORE_STATUS: Pattern =
+    Pattern::new(r"(?i) \A (?: return(?:ed|s) | got | received | responded | replied | answered | response ) \z");
 /// The words after which a number counts or identifies something.
 static BEFORE_ID: Pattern = Pattern::new(
     r"(?: (?:\A|[_.-]) (?i: (?:p|t|uu|request|trace)?id | ms | seconds | count | size | offset | line | row | record
@@ -48,6 +52,8 @@ static BEFORE_HOST: Pattern = Pattern::new(
     r"(?i) (?: (?: host | server | endpoint | addr(?:ess)? | upstream | broker | peer ) (?: [\x20_]?name | \x20at | \x20on )?
       | connect\w* (?:\x20to)? | reach | resolve | lookup | tcp | udp | dial | (?-i: \bE[A-Z_]{6,} | HostException ) ) \z",
 );
+static AFTER_HOST: Pattern =
+    Pattern::new(r"\A (?:\x20is)? \x20 (?: unreachable | unavailable | down | not\x20(?:reachable|responding) ) \b");
 static ABOUT_CONNECTION: Pattern =
     Pattern::new(r"(?i) connect | refused | reach | \bdial | \btcp | socket | no\x20route");
 static FILE_NAME: Pattern = Pattern::new(
@@ -160,12 +166,19 @@ fn is_number(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_digit()) && text.chars().all(|c| c.is_ascii_digit() || ".-_".contains(c))
 }
 
+fn is_port(text: &str) -> bool {
+    text.parse::<u16>().is_ok_and(|port| port >= 20)
+}
+
 impl Word<'_> {
     fn role(&self, previous: Role, is_about_connection: bool) -> Role {
         if self.text.parse::<Ipv4Addr>().is_ok() || self.text.contains("::") {
             return Role::Address;
         }
         if !is_number(self.text) {
+            if is_about_connection && self.ends_with_port() {
+                return Role::Address;
+            }
             return match self.is_host_name() {
                 true => Role::HostName,
                 false if QUANTITY.is_match(self.text) => Role::Count,
@@ -180,7 +193,12 @@ impl Word<'_> {
     }
 
     fn is_port_number(&self) -> bool {
-        self.text.parse::<u16>().is_ok_and(|port| port >= 20)
+        is_port(self.text)
+    }
+
+    /// As in the name of a Unix socket, such as `.s.PGSQL.5432`.
+    fn ends_with_port(&self) -> bool {
+        self.text.rsplit_once('.').is_some_and(|(_, last)| is_port(last))
     }
 
     fn is_host_name(&self) -> bool {
@@ -203,19 +221,26 @@ impl Word<'_> {
             self.rest.strip_prefix(':').is_some_and(|port| port.starts_with(self.next) && is_number(self.next));
         let is_domain =
             self.text.rsplit_once('.').is_some_and(|(_, last)| last.bytes().all(|c| c.is_ascii_lowercase()));
-        has_port || is_domain || self.next == "port" || BEFORE_HOST.is_match(self.lead)
+        let is_numbered_peer = self.text.contains(|c: char| c.is_ascii_digit()) && AFTER_HOST.is_match(self.rest);
+        has_port || is_domain || is_numbered_peer || self.next == "port" || BEFORE_HOST.is_match(self.lead)
     }
 
     /// Whether this number tells one failure from another. Where its context does not say, its value decides.
     fn is_code(&self, is_about_connection: bool) -> bool {
-        const ALWAYS_BEFORE_CODE: [&str; 5] = ["port", "status", "code", "errno", "http"];
+        const ALWAYS_BEFORE_CODE: [&str; 6] = ["port", "status", "code", "errno", "http", "sqlstate"];
         let is_http_status = matches!(self.text.parse(), Ok(301..=308 | 400..=431 | 451 | 499..=511 | 520..=530));
         let is_named = ALWAYS_BEFORE_CODE.iter().any(|word| word.eq_ignore_ascii_case(self.previous));
+        // As in `TCP_MISS/503`. After another number, it is a total.
+        let follows_slash = self.gap == "/" && !is_number(self.previous);
+        if is_http_status && (follows_slash || BEFORE_STATUS.is_match(self.previous)) {
+            return true;
+        }
         if !is_named && self.is_amount() {
             return false;
         }
         if BEFORE_CODE.is_match(self.previous) {
-            return self.text.len() <= 6 && !(self.gap.ends_with('[') && self.text.len() > 3);
+            let is_process = !is_named && self.gap.ends_with('[') && self.text.len() > 3;
+            return self.text.len() <= 6 && !is_process;
         }
         let is_id = BEFORE_ID.is_match(self.previous) || self.gap.ends_with("=(");
         if is_http_status {
