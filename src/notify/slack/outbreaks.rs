@@ -157,6 +157,8 @@ impl Outbreaks {
 
         self.hold = None;
         let mut entries = Vec::new();
+        // The CronJobs that get an entry of their own, for a cause that is not new.
+        let mut repeating: FxHashSet<Uid> = FxHashSet::default();
         for (likeness, notifications) in &news {
             let released = self.release_if_due(likeness, notifications, now);
             let Some(outbreak) = self.by_likeness.get(likeness) else { continue };
@@ -168,14 +170,15 @@ impl Outbreaks {
                 if report.news.len() > 1 || report.members.len() >= fewest_members {
                     entries.push(Entry { notifications, report: Some(report) });
                 } else {
-                    alone.extend(notifications.iter().map(|notification| notification.uid.clone()));
+                    let cronjobs = if is_new(&report) { &mut alone } else { &mut repeating };
+                    cronjobs.extend(notifications.iter().map(|notification| notification.uid.clone()));
                 }
             }
         }
-        let singles = queued.iter().filter(|notification| alone.contains(&notification.uid));
-        let singles = singles.map(|notification| Entry { notifications: vec![notification.clone()], report: None });
         self.forget_past(|likeness| news.contains_key(likeness), now);
-        in_turns(entries, singles.collect())
+        let mut entries = in_turns(entries, single_entries(&queued, &alone));
+        entries.extend(single_entries(&queued, &repeating));
+        entries
     }
 
     /// Returns those of an outbreak's `notifications` that may be sent, and holds the others.
@@ -221,9 +224,19 @@ impl Outbreaks {
     }
 }
 
+/// One entry for each `queued` notification of `cronjobs`.
+fn single_entries(queued: &[Arc<Notification>], cronjobs: &FxHashSet<Uid>) -> Vec<Entry> {
+    let singles = queued.iter().filter(|notification| cronjobs.contains(&notification.uid));
+    singles.map(|notification| Entry { notifications: vec![notification.clone()], report: None }).collect()
+}
+
+/// Whether `report` has the first news of its cause.
+fn is_new(report: &Report) -> bool {
+    report.news.iter().any(|member| member.turn == Turn::First)
+}
+
 /// Orders the entries so that neither kind waits for all of the other. Groups that are new come before updates.
 fn in_turns(mut groups: Vec<Entry>, singles: Vec<Entry>) -> Vec<Entry> {
-    let is_new = |report: &Report| report.news.iter().any(|member| member.turn == Turn::First);
     groups.sort_by_key(|entry| !entry.report.as_ref().is_some_and(is_new));
     // Of more entries than can be postponed, the last are only counted. Those must not be groups.
     let singles_per_group = usize::from(groups.len() + singles.len() <= MAX_POSTPONED);

@@ -272,6 +272,22 @@ async fn a_lone_failure_does_not_wait_behind_all_groups() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_cause_that_slack_knows_waits_behind_those_that_it_does_not() {
+    let rig = rig();
+    refuse(&rig, 0, 1);
+    sleep_secs(5).await;
+    refuse(&rig, 1, 1);
+    let new_causes = ["KeyError: 'customer_id'", "OSError: No space left on device"];
+    for (index, output) in (2..6).zip(new_causes.iter().cycle()) {
+        fail(&rig, &cronjob(index), 1, Some(output));
+    }
+    sleep_secs(120).await;
+    let told = String::from_iter(posts(&rig).into_iter().map(|(_, post)| post));
+    let repeat = told.find(&cronjob(1)).unwrap();
+    assert!(new_causes.iter().all(|cause| told.find(cause).unwrap() < repeat), "{told}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_outage_of_slack_does_not_lengthen_the_intervals() {
     let rig = rig();
     rig.reply(|_| status(503));
