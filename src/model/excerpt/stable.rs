@@ -38,7 +38,7 @@ static BEFORE_CODE: Pattern = Pattern::new(
     | \A (?: d | r | db | pg | dst | dest | remote | server | target ) port \z
     | \A (?: err | https? | 1\.[01] | signal | rc | version | shard | partition | broker | node | replica ) \z",
 );
-/// The words after which the number of an HTTP status is that status, whatever follows it.
+/// The words after which the number of an HTTP status is that status, unless a unit follows it.
 static BEFORE_STATUS: Pattern =
     Pattern::new(r"(?i) \A (?: return(?:ed|s) | got | received | responded | replied | answered | response ) \z");
 /// The words after which a number counts or identifies something.
@@ -102,6 +102,8 @@ enum Role {
     HostName,
     Address,
     Port,
+    /// It is kept whole, but is not certain enough to count as a host.
+    PossiblePeer,
     Count,
     Other,
 }
@@ -122,6 +124,7 @@ impl StableLine {
                     hosts.push(word.text.to_owned());
                     kept.push(word.text.to_owned());
                 }
+                Role::PossiblePeer => kept.push(word.text.to_owned()),
                 Role::Count => {}
                 Role::Other if previous == Role::Count && UNIT.is_match(word.text) => {}
                 Role::Other if previous == Role::Count && PLURAL.is_match(word.text) => {
@@ -176,12 +179,10 @@ impl Word<'_> {
             return Role::Address;
         }
         if !is_number(self.text) {
-            if is_about_connection && self.ends_with_port() {
-                return Role::Address;
-            }
             return match self.is_host_name() {
                 true => Role::HostName,
                 false if QUANTITY.is_match(self.text) => Role::Count,
+                false if self.is_numbered_peer() || is_about_connection && self.ends_with_port() => Role::PossiblePeer,
                 false => Role::Other,
             };
         }
@@ -199,6 +200,12 @@ impl Word<'_> {
     /// As in the name of a Unix socket, such as `.s.PGSQL.5432`.
     fn ends_with_port(&self) -> bool {
         self.text.rsplit_once('.').is_some_and(|(_, last)| is_port(last))
+    }
+
+    /// As in `worker-1 is unreachable`. More digits suggest an id.
+    fn is_numbered_peer(&self) -> bool {
+        let digits = self.text.bytes().filter(u8::is_ascii_digit).count();
+        (1..=3).contains(&digits) && AFTER_HOST.is_match(self.rest)
     }
 
     fn is_host_name(&self) -> bool {
@@ -221,8 +228,7 @@ impl Word<'_> {
             self.rest.strip_prefix(':').is_some_and(|port| port.starts_with(self.next) && is_number(self.next));
         let is_domain =
             self.text.rsplit_once('.').is_some_and(|(_, last)| last.bytes().all(|c| c.is_ascii_lowercase()));
-        let is_numbered_peer = self.text.contains(|c: char| c.is_ascii_digit()) && AFTER_HOST.is_match(self.rest);
-        has_port || is_domain || is_numbered_peer || self.next == "port" || BEFORE_HOST.is_match(self.lead)
+        has_port || is_domain || self.next == "port" || BEFORE_HOST.is_match(self.lead)
     }
 
     /// Whether this number tells one failure from another. Where its context does not say, its value decides.
@@ -232,7 +238,8 @@ impl Word<'_> {
         let is_named = ALWAYS_BEFORE_CODE.iter().any(|word| word.eq_ignore_ascii_case(self.previous));
         // As in `TCP_MISS/503`. After another number, it is a total.
         let follows_slash = self.gap == "/" && !is_number(self.previous);
-        if is_http_status && (follows_slash || BEFORE_STATUS.is_match(self.previous)) {
+        let is_response = BEFORE_STATUS.is_match(self.previous) && !UNIT.is_match(self.next);
+        if is_http_status && (follows_slash || is_response) {
             return true;
         }
         if !is_named && self.is_amount() {
