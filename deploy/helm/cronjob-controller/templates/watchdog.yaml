@@ -127,7 +127,7 @@ spec:
       serviceAccountName: {{ $name | quote }}
       automountServiceAccountToken: true
       enableServiceLinks: false
-      # Only with an open alarm does it wait, to send the all-clear.
+      # It stays to see that a leader remains, and to send the all-clear of an open alarm.
       terminationGracePeriodSeconds: 120
       {{- if not (kindIs "invalid" .Values.hostUsers) }}
       hostUsers: {{ .Values.hostUsers }}

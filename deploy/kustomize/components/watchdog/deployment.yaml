@@ -32,7 +32,7 @@ spec:
       serviceAccountName: cronjob-controller-watchdog
       automountServiceAccountToken: true
       enableServiceLinks: false
-      # Only with an open alarm does it wait, to send the all-clear.
+      # It stays to see that a leader remains, and to send the all-clear of an open alarm.
       terminationGracePeriodSeconds: 120
       priorityClassName: cronjob-controller
       nodeSelector:
