@@ -181,6 +181,12 @@ impl RunLedger {
         transition
     }
 
+    /// Like [`Self::apply`], for an observation that never causes a transition, so that there is nothing to report.
+    pub(super) fn note(&mut self, at: WallTime, observation: Observation) {
+        let transition = self.apply(at, observation);
+        debug_assert_eq!(transition, None);
+    }
+
     fn block(&mut self, at: WallTime, cause: SkipCause) -> Option<Transition> {
         let reason = cause.reason;
         if reason.is_concurrency() {

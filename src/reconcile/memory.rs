@@ -9,7 +9,7 @@ use super::edits::ScheduleState;
 use super::ledger::{Observation, RunLedger};
 use super::step::{Attendance, GateState};
 use super::writes::{Freshness, PendingWrites};
-use crate::model::{CronJob, Cutoff, Uid, WallTime};
+use crate::model::{CronJob, Cutoff, History, Uid, WallTime};
 use crate::plan::CronJobObject;
 
 /// Kept by the actor of one CronJob and passed to each of its reconciles.
@@ -60,6 +60,11 @@ impl Memory {
     /// The newest run that is known to have started. It is in the future if the clock has gone back since.
     pub fn started(&self) -> Option<WallTime> {
         self.runs.last_started()
+    }
+
+    /// The run history with this actor's edits.
+    pub(super) fn history(&self) -> &History {
+        self.runs.journal.history()
     }
 
     /// Records that the CronJob `known` no longer exists on the API server.

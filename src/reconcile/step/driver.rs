@@ -1,16 +1,27 @@
 //! [`Reconcile`], which takes a CronJob through its [`phases`]. Nothing else decides which phase comes next.
 
+use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 
 use super::admission::StartScheduled;
+use super::base::{load_first, load_newer};
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::lapse::{check_attendance, report_unattended, store_adoption};
 use super::limits::EnforceLimits;
-use super::observed::RecordLost;
-use super::persist::Write;
-use super::phase::{Flow, Next, Phase, Purpose, Stop};
+use super::observed::{RecordLost, observe_only};
+use super::outcomes::on_job_read;
+use super::outputs::Outputs;
+use super::persist::{Write, store_cutoff};
+use super::phase::{Flow, Handoff, Next, Phase, Purpose, Stop};
+use super::priority::{Waiting, priority};
+use super::problems::ignore_cronjob;
+use super::recheck::stands;
 use super::recover::Recover;
-use super::requested::StartRequested;
+use super::report::report;
+use super::requested::{StartRequested, can_store_history};
 use super::upkeep::SyncStatus;
-use super::{HistoryHandle, Present, ReconcileState, Settings};
+use super::{HistoryHandle, Present, Settings};
 use crate::model::{ApiFailure, EventContent, Reason, Role, WallTime};
 use crate::plan::{CronJobObject, RunId};
 use crate::reconcile::cache::JobCache;
@@ -62,9 +73,31 @@ enum Course {
     Ignore,
 }
 
+/// Chooses the course for this controller's role, and prepares a CronJob that it does not run for that course.
+fn choose_course(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Course {
+    check_attendance(inputs, drafts.memory);
+    match inputs.role(drafts.memory) {
+        Role::Runs => Course::Run,
+        Role::Observes => {
+            observe_only(inputs, drafts, outputs);
+            Course::Report
+        }
+        Role::Unattended => {
+            let has_lasted = report_unattended(inputs, drafts, outputs);
+            if has_lasted { Course::Report } else { Course::NoteLapse }
+        }
+        Role::Ignores => {
+            ignore_cronjob(inputs, drafts, outputs);
+            Course::Ignore
+        }
+    }
+}
+
 /// A reconcile in progress. Create it with [`begin`](Self::begin), then call [`advance`](Self::advance) repeatedly.
 pub(crate) struct Reconcile<'a> {
-    state: ReconcileState<'a>,
+    inputs: Inputs<'a>,
+    drafts: Drafts<'a>,
+    outputs: Outputs,
     course: Course,
     /// The index in [`phases`] of the next phase to begin.
     next: u8,
@@ -76,7 +109,7 @@ impl<'a> Reconcile<'a> {
     /// Begins to reconcile `cached`. Keep `memory` for the next reconcile of the same CronJob.
     pub(crate) fn begin(
         settings: Settings,
-        context: Context,
+        mut context: Context,
         cached: Arc<CronJobObject>,
         cache: &'a dyn JobCache,
         memory: &'a mut Memory,
@@ -85,8 +118,12 @@ impl<'a> Reconcile<'a> {
         let newest = memory.newest(&cached, now);
         let is_gone = newest.is_none();
         let base = newest.unwrap_or_else(|| cached.clone());
-        let state = ReconcileState::new(settings, context, [cached, base], cache, memory, now);
-        let mut reconcile = Self { state, course: Course::Run, next: 0, current: None };
+        let keeps_place = std::mem::take(&mut memory.keeps_place);
+        let mut drafts = Drafts::new(memory, context.coordinator.take());
+        let mut inputs = Inputs::new(settings, context, [cached, base], cache, keeps_place, now);
+        let mut outputs = Outputs::default();
+        load_first(&mut inputs, &mut drafts, &mut outputs);
+        let mut reconcile = Self { inputs, drafts, outputs, course: Course::Run, next: 0, current: None };
         if is_gone {
             reconcile.stop(Stop::Everything);
         }
@@ -96,95 +133,85 @@ impl<'a> Reconcile<'a> {
     /// Takes the response to the previous request, if there was one. After [`ReconcileProgress::Done`], call
     /// [`Self::finish`].
     pub(crate) fn advance(&mut self, response: Option<ReconcileResponse>) -> ReconcileProgress {
-        let mut flow = self.pass_on(response);
+        if let Break(stop) = self.pass_on(response) {
+            self.stop(stop);
+        }
         loop {
-            match flow.and_then(|()| self.work()) {
-                Ok(progress) => return progress,
-                Err(stop) => self.stop(stop),
+            match self.work() {
+                Continue(progress) => return progress,
+                Break(stop) => self.stop(stop),
             }
-            flow = Ok(());
         }
     }
 
     /// Gives the response to the phase that waits for one.
     fn pass_on(&mut self, response: Option<ReconcileResponse>) -> Flow {
-        let Some(phase) = &mut self.current else { return Ok(()) };
+        let Self { inputs, drafts, outputs, current: Some(phase), .. } = self else { return Continue(()) };
         let response = response.unwrap_or_else(|| ReconcileResponse::Deleted(Err(ApiFailure::no_answer())));
         if let ReconcileResponse::Job(Ok(job)) = &response {
-            self.state.on_job_read(job);
+            on_job_read(inputs, drafts, outputs, job);
         }
-        phase.on_response(&mut self.state, response)
+        phase.on_response(inputs, drafts, outputs, response)
     }
 
     /// Goes through the phases until there is something to return to the caller.
     fn work(&mut self) -> Flow<ReconcileProgress> {
         loop {
-            if let Some(phase) = &mut self.current {
-                if let Next::Request(request) = phase.advance(&mut self.state)? {
-                    return Ok(ReconcileProgress::Request(request));
+            let handoff = match self.advance_phase() {
+                Next::Request(request) => return Continue(ReconcileProgress::Request(request)),
+                Next::Rebase(base) => {
+                    load_newer(&mut self.inputs, &mut self.drafts, &mut self.outputs, base);
+                    continue;
                 }
-                self.current = None;
-                if self.last_begun() == Some(PhaseName::Recover) {
-                    self.course = self.choose_course();
-                }
+                Next::Finished(handoff) => handoff,
+            };
+            self.current = None;
+            if matches!(handoff, Handoff::Recovered { .. }) {
+                self.course = choose_course(&self.inputs, &mut self.drafts, &mut self.outputs);
             }
-            let Some(&name) = self.remaining().first() else { return Ok(ReconcileProgress::Done) };
+            let Some(&name) = self.remaining().first() else { return Continue(ReconcileProgress::Done) };
             self.next += 1;
-            let state = &mut self.state;
+            let (inputs, drafts, outputs) = (&self.inputs, &mut self.drafts, &mut self.outputs);
             self.current = Some(match name {
-                PhaseName::Recover => Box::new(Recover::begin(state)),
-                PhaseName::SyncStatus => Box::new(SyncStatus::begin(state)?),
-                PhaseName::EnforceLimits => Box::new(EnforceLimits::begin(state)),
-                PhaseName::StartRequested => Box::new(StartRequested::begin(state)),
-                PhaseName::StartScheduled => Box::new(StartScheduled::begin(state)?),
-                PhaseName::RecordLost => Box::new(RecordLost::begin(state)),
-                PhaseName::Write => Box::new(Write::begin(state)),
+                PhaseName::Recover => Box::new(Recover::begin(inputs, drafts.memory)),
+                PhaseName::SyncStatus => Box::new(SyncStatus::begin(inputs, drafts, outputs, handoff.live())?),
+                PhaseName::EnforceLimits => Box::new(EnforceLimits::begin(inputs, drafts, outputs, handoff.runs())),
+                PhaseName::StartRequested => Box::new(StartRequested::begin(inputs, drafts, outputs, handoff.runs())),
+                PhaseName::StartScheduled => Box::new(StartScheduled::begin(inputs, drafts, outputs)?),
+                PhaseName::RecordLost => Box::new(RecordLost::begin(inputs, drafts.memory, outputs)),
+                PhaseName::Write => Box::new(Write::begin(inputs, drafts, outputs)),
                 PhaseName::WriteHistory => Box::new(Write::History),
                 PhaseName::Assess => {
-                    state.store_cutoff();
-                    state.store_adoption();
-                    return Ok(ReconcileProgress::Decided);
+                    store_cutoff(inputs, drafts);
+                    store_adoption(inputs, drafts);
+                    return Continue(ReconcileProgress::Decided);
                 }
             });
         }
     }
 
+    fn advance_phase(&mut self) -> Next {
+        match &mut self.current {
+            Some(phase) => phase.advance(&self.inputs, &mut self.drafts, &mut self.outputs),
+            None => Next::Finished(Handoff::Nothing),
+        }
+    }
+
     fn stop(&mut self, stop: Stop) {
         self.current = None;
+        if stop == Stop::DecidingAndHistory {
+            self.inputs.writes_history = false;
+        }
         while let Some(name) = self.remaining().first() {
-            if stop == Stop::Deciding && *name == PhaseName::Assess {
+            if stop != Stop::Everything && *name == PhaseName::Assess {
                 return;
             }
             self.next += 1;
         }
     }
 
-    fn choose_course(&mut self) -> Course {
-        let state = &mut self.state;
-        state.check_attendance();
-        match state.role() {
-            Role::Runs => Course::Run,
-            Role::Observes => {
-                state.observe_only();
-                Course::Report
-            }
-            Role::Unattended => {
-                let has_lasted = state.report_unattended();
-                if has_lasted { Course::Report } else { Course::NoteLapse }
-            }
-            Role::Ignores => {
-                state.ignore_cronjob();
-                Course::Ignore
-            }
-        }
-    }
-
     fn remaining(&self) -> &'static [PhaseName] {
         phases(self.course).get(self.next.into()..).unwrap_or_default()
-    }
-
-    fn last_begun(&self) -> Option<PhaseName> {
-        phases(self.course).get(usize::from(self.next.checked_sub(1)?)).copied()
     }
 
     /// Like [`Self::advance`], but does not stop once the decisions are made. Returns `None` when the reconcile is
@@ -201,7 +228,7 @@ impl<'a> Reconcile<'a> {
 
     /// Returns the result, including when to reconcile again.
     pub(crate) fn finish(&mut self) -> ReconcileReport {
-        self.state.report()
+        report(&self.inputs, &mut self.drafts, &mut self.outputs)
     }
 }
 
@@ -212,12 +239,18 @@ impl Reconcile<'_> {
     }
 
     pub(crate) fn priority(&self) -> Priority {
-        self.purpose().map_or_else(Priority::default, |purpose| self.state.priority(purpose, || self.pending_run()))
+        let Some(phase) = &self.current else { return Priority::default() };
+        let waiting = Waiting {
+            scheduled_run: self.pending_run(),
+            requested_run: phase.waiting_run(),
+            requeue_at: self.outputs.requeue_at,
+        };
+        priority(&self.inputs, &self.drafts, phase.purpose(), waiting)
     }
 
     /// Whether the decision behind the request still stands.
     pub(crate) fn stands(&self, present: &Present) -> bool {
-        self.purpose().is_none_or(|purpose| self.state.stands(purpose, present))
+        self.purpose().is_none_or(|purpose| stands(&self.inputs, &self.drafts, purpose, present))
     }
 }
 
@@ -227,7 +260,7 @@ impl<'a> Reconcile<'a> {
     /// is the newest.
     pub(crate) fn pending_run(&self) -> Option<WallTime> {
         if self.remaining().contains(&PhaseName::StartScheduled) {
-            return self.state.due_run();
+            return self.drafts.due_run(&self.inputs);
         }
         match self.purpose()?.run_to_create()? {
             RunId::Scheduled(at) => Some(*at),
@@ -236,55 +269,54 @@ impl<'a> Reconcile<'a> {
     }
 
     pub(crate) fn history_handle(&mut self) -> HistoryHandle<'_, 'a> {
-        HistoryHandle::new(&mut self.state)
+        HistoryHandle::new(&self.inputs, &mut self.drafts, &mut self.outputs)
     }
 
     pub(crate) fn set_time(&mut self, time: WallTime) {
-        self.state.time = time;
-        self.state.deletion_budget.set_time(time);
+        self.inputs.set_time(time);
     }
 
     pub(crate) fn base(&self) -> &CronJobObject {
-        &self.state.base
+        &self.inputs.base
     }
 
     /// The CronJob that this reconcile began with.
     pub(crate) fn cached(&self) -> &CronJobObject {
-        &self.state.cached
+        &self.inputs.cached
     }
 
     /// Whether the concurrency policy, the `pool` annotation or the `after` annotation made the run wait.
     pub(crate) fn was_held_back(&self, at: WallTime) -> bool {
         let reasons = [Reason::Forbid, Reason::MaxActive, Reason::Pool, Reason::Dependency];
-        reasons.into_iter().any(|reason| self.state.memory.runs.was_blocked(at, reason))
+        reasons.into_iter().any(|reason| self.drafts.memory.runs.was_blocked(at, reason))
     }
 
     /// Everything that has kept the run from starting.
     pub(crate) fn held_by(&self, at: WallTime) -> Vec<Reason> {
         use Reason::*;
         // A hold is recorded only for the first run that it affects, and the previous leader's waits only in the history.
-        let stored = self.state.history().scheduling.blocked.as_ref().map(|blocked| blocked.cause.reason);
+        let stored = self.drafts.history().scheduling.blocked.as_ref().map(|blocked| blocked.cause.reason);
         let lasting = stored.filter(|reason| reason.is_hold() || reason.is_wait());
         let mut reasons =
             vec![Suspended, InvalidAnnotation, Dependency, Backlog, Forbid, MaxActive, Pool, NameTaken, CreateFailed];
-        reasons.retain(|reason| lasting == Some(*reason) || self.state.memory.runs.was_blocked(at, *reason));
+        reasons.retain(|reason| lasting == Some(*reason) || self.drafts.memory.runs.was_blocked(at, *reason));
         reasons
     }
 
     /// When the run scheduled at `at` is meant to start, which is later than `at` if the CronJob has jitter.
     pub(crate) fn start_time(&self, at: WallTime) -> WallTime {
-        self.state.start_time(at)
+        self.inputs.start_time(at)
     }
 
     pub(crate) fn take_events(&mut self) -> Vec<EventContent> {
-        std::mem::take(&mut self.state.outcome.events)
+        std::mem::take(&mut self.outputs.outcome.events)
     }
 
     pub(crate) fn started(&self) -> Option<WallTime> {
-        self.state.memory.started()
+        self.drafts.memory.started()
     }
 
     pub(crate) fn can_store_history(&self) -> bool {
-        self.state.can_store_history()
+        can_store_history(&self.inputs, self.drafts.memory)
     }
 }

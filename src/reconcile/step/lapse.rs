@@ -6,8 +6,13 @@
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::ReconcileState;
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::outputs::Outputs;
+use super::problems::report_problems;
 use crate::model::{Adoption, Lapse, Role, WallTime};
+use crate::reconcile::journal::Journal;
+use crate::reconcile::memory::Memory;
 use crate::reconcile::request::CronJobValidity;
 
 /// How much later than a lapse a time must be to show that another installation is at work. The clock of the previous
@@ -24,90 +29,89 @@ pub(in crate::reconcile) enum Attendance {
     ByAnother,
 }
 
-impl ReconcileState<'_> {
-    /// Looks for signs that another installation runs the CronJob. Call it before the role is acted on.
-    pub(super) fn check_attendance(&mut self) {
-        if self.base.adoption != Adoption::Marked || self.role() == Role::Runs {
-            self.memory.attendance = Attendance::Unknown;
+/// Looks for signs that another installation runs the CronJob. Call it before the role is acted on.
+pub(super) fn check_attendance(inputs: &Inputs<'_>, memory: &mut Memory) {
+    if inputs.base.adoption != Adoption::Marked || inputs.role(memory) == Role::Runs {
+        memory.attendance = Attendance::Unknown;
+        return;
+    }
+    let is_answered =
+        memory.history().scheduling.lapsed.is_some_and(|since| has_been_run_after(inputs, &memory.runs.journal, since));
+    match memory.attendance {
+        Attendance::Unknown => {
+            // The stored lapse is an earlier one, which a release has ended.
+            if is_answered {
+                memory.runs.journal.edit_lazily().scheduling.lapsed = None;
+            }
+            memory.attendance = Attendance::Questioned;
+        }
+        Attendance::Questioned if is_answered => memory.attendance = Attendance::ByAnother,
+        Attendance::Questioned | Attendance::ByAnother => {}
+    }
+}
+
+/// Releases up to 0.5.0 do not answer, so a run that has started counts too. A time in the future shows nothing.
+fn has_been_run_after(inputs: &Inputs<'_>, journal: &Journal, since: WallTime) -> bool {
+    let mut signs = journal.history().scheduling.adopted.into_iter().chain(inputs.base.status.last_schedule_time);
+    signs.any(|time| since + CLOCK_SKEW <= time && time <= inputs.now + CLOCK_SKEW * 2)
+}
+
+/// Prepares the reconcile of a CronJob whose runs no controller starts. The monitor sees it only once the lapse has
+/// lasted, so that neither a brief lapse nor another installation's CronJob changes an incident.
+/// Returns whether it has.
+pub(super) fn report_unattended(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> bool {
+    report_problems(inputs, drafts, outputs);
+    drafts.memory.runs.forget_open();
+    outputs.validity = CronJobValidity::Valid;
+    drafts.status.load_active(inputs.base.status.active.clone(), false);
+    let announced_at = note_lapse(inputs, &mut drafts.memory.runs.journal) + Lapse::ANNOUNCED_AFTER;
+    if inputs.now < announced_at {
+        outputs.requeue_by(Some(announced_at));
+    }
+    inputs.now >= announced_at
+}
+
+/// Returns when the lapse began, and stores that if it is new.
+fn note_lapse(inputs: &Inputs<'_>, journal: &mut Journal) -> WallTime {
+    if let Some(since) = journal.history().scheduling.lapsed.filter(|since| *since <= inputs.now + CLOCK_SKEW) {
+        return since;
+    }
+    let since = inputs.now.trunc_subsecs(0);
+    journal.edit_and_flush().scheduling.lapsed = Some(since);
+    since
+}
+
+/// Updates [`SchedulingState::adopted`](crate::model::SchedulingState::adopted) and the lapse, at the end of the
+/// decision.
+pub(super) fn store_adoption(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>) {
+    let adopted = match inputs.role(drafts.memory) {
+        Role::Runs => adopted_through(inputs, drafts),
+        Role::Observes if inputs.base.half_adoption(drafts.history()).is_some() => {
+            note_lapse(inputs, &mut drafts.memory.runs.journal);
             return;
         }
-        let is_answered = self.history().scheduling.lapsed.is_some_and(|since| self.has_been_run_after(since));
-        match self.memory.attendance {
-            Attendance::Unknown => {
-                // The stored lapse is an earlier one, which a release has ended.
-                if is_answered {
-                    self.memory.runs.journal.edit_lazily().scheduling.lapsed = None;
-                }
-                self.memory.attendance = Attendance::Questioned;
-            }
-            Attendance::Questioned if is_answered => self.memory.attendance = Attendance::ByAnother,
-            Attendance::Questioned | Attendance::ByAnother => {}
-        }
+        // A CronJob that keeps the label may get policies later.
+        Role::Observes => drafts.history().scheduling.adopted.filter(|_| inputs.base.adoption == Adoption::LabelOnly),
+        Role::Unattended | Role::Ignores => return,
+    };
+    let journal = &mut drafts.memory.runs.journal;
+    let has_ended = adopted.is_none() && journal.history().scheduling.adopted.is_some();
+    if has_ended || journal.history().scheduling.lapsed.is_some() {
+        journal.edit_and_flush().scheduling.lapsed = None;
     }
+    if journal.history().scheduling.adopted != adopted {
+        journal.edit_lazily().scheduling.adopted = adopted;
+    }
+}
 
-    /// Releases up to 0.5.0 do not answer, so a run that has started counts too. A time in the future shows nothing.
-    fn has_been_run_after(&self, since: WallTime) -> bool {
-        let mut signs = self.history().scheduling.adopted.into_iter().chain(self.base.status.last_schedule_time);
-        signs.any(|time| since + CLOCK_SKEW <= time && time <= self.now + CLOCK_SKEW * 2)
+/// The new value of `adopted` for a CronJob that this controller runs.
+fn adopted_through(inputs: &Inputs<'_>, drafts: &Drafts<'_>) -> Option<WallTime> {
+    // With a real deadline of 0, a release leaves the same fields as a lost label.
+    if !inputs.is_beside_built_in() || inputs.base.spec.starting_deadline_s == Some(0) {
+        return None;
     }
-
-    /// Prepares the reconcile of a CronJob whose runs no controller starts. The monitor sees it only once the lapse has
-    /// lasted, so that neither a brief lapse nor another installation's CronJob changes an incident.
-    /// Returns whether it has.
-    pub(super) fn report_unattended(&mut self) -> bool {
-        self.report_problems();
-        self.memory.runs.forget_open();
-        self.validity = CronJobValidity::Valid;
-        self.status.load_active(self.base.status.active.clone(), false);
-        let announced_at = self.note_lapse() + Lapse::ANNOUNCED_AFTER;
-        if self.now < announced_at {
-            self.requeue_by(Some(announced_at));
-        }
-        self.now >= announced_at
-    }
-
-    /// Returns when the lapse began, and stores that if it is new.
-    fn note_lapse(&mut self) -> WallTime {
-        if let Some(since) = self.history().scheduling.lapsed.filter(|since| *since <= self.now + CLOCK_SKEW) {
-            return since;
-        }
-        let since = self.now.trunc_subsecs(0);
-        self.memory.runs.journal.edit_and_flush().scheduling.lapsed = Some(since);
-        since
-    }
-
-    /// Updates [`SchedulingState::adopted`](crate::model::SchedulingState::adopted) and the lapse, at the end of the
-    /// decision.
-    pub(super) fn store_adoption(&mut self) {
-        let adopted = match self.role() {
-            Role::Runs => self.adopted_through(),
-            Role::Observes if self.base.half_adoption(self.history()).is_some() => {
-                self.note_lapse();
-                return;
-            }
-            // A CronJob that keeps the label may get policies later.
-            Role::Observes => self.history().scheduling.adopted.filter(|_| self.base.adoption == Adoption::LabelOnly),
-            Role::Unattended | Role::Ignores => return,
-        };
-        let journal = &mut self.memory.runs.journal;
-        let has_ended = adopted.is_none() && journal.history().scheduling.adopted.is_some();
-        if has_ended || journal.history().scheduling.lapsed.is_some() {
-            journal.edit_and_flush().scheduling.lapsed = None;
-        }
-        if journal.history().scheduling.adopted != adopted {
-            journal.edit_lazily().scheduling.adopted = adopted;
-        }
-    }
-
-    /// The new value of `adopted` for a CronJob that this controller runs.
-    fn adopted_through(&self) -> Option<WallTime> {
-        // With a real deadline of 0, a release leaves the same fields as a lost label.
-        if !self.is_beside_built_in() || self.base.spec.starting_deadline_s == Some(0) {
-            return None;
-        }
-        let answer = self.history().scheduling.lapsed.map(|since| since + CLOCK_SKEW);
-        let unconfirmed_run = self.memory.runs.lookups().next();
-        let newest_run = self.status.last_schedule_time().max(unconfirmed_run).or(self.base.creation_time);
-        self.history().scheduling.adopted.max(newest_run).max(answer).map(|time| time.trunc_subsecs(0))
-    }
+    let answer = drafts.history().scheduling.lapsed.map(|since| since + CLOCK_SKEW);
+    let unconfirmed_run = drafts.memory.runs.lookups().next();
+    let newest_run = drafts.status.last_schedule_time().max(unconfirmed_run).or(inputs.base.creation_time);
+    drafts.history().scheduling.adopted.max(newest_run).max(answer).map(|time| time.trunc_subsecs(0))
 }

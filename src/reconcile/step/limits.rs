@@ -1,15 +1,23 @@
 //! Enforces two policy annotations of a CronJob: `max-duration`, which deletes Jobs that run too long, and
 //! `pause-after-failures`, which stops starting runs after consecutive failures.
 
+use std::ops::ControlFlow::Continue;
 use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::phase::{Flow, Next, Phase, Purpose};
-use super::{ReconcileState, job_of};
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::job_of;
+use super::outcomes::observe_deleted;
+use super::outputs::Outputs;
+use super::phase::{Flow, Handoff, Next, Phase, Purpose};
+use super::requested::requested_run;
+use super::upkeep::report_deletion;
 use crate::model::{Job, JobResult, StoredHistory, Uid, unix_minutes};
-use crate::plan::PREFIX;
+use crate::plan::{PREFIX, RunId};
 use crate::reconcile::call::StepError;
+use crate::reconcile::journal::Journal;
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
 /// The phase that deletes the Jobs which exceed `max-duration`. Each is read first, because it may have finished.
@@ -18,144 +26,174 @@ pub(super) struct EnforceLimits {
     overdue: Vec<Arc<Job>>,
     /// The Job that a GET has shown to be overdue.
     confirmed: Option<Arc<Job>>,
+    /// The requested runs, for the next phase.
+    requested: Vec<RunId>,
 }
 
 impl EnforceLimits {
-    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Self {
-        Self { overdue: state.find_overdue(), confirmed: None }
+    pub(super) fn begin(
+        inputs: &Inputs<'_>,
+        drafts: &Drafts<'_>,
+        outputs: &mut Outputs,
+        requested: Vec<RunId>,
+    ) -> Self {
+        Self { overdue: find_overdue(inputs, drafts, outputs), confirmed: None, requested }
     }
 }
 
 impl Phase for EnforceLimits {
-    fn advance(&mut self, _state: &mut ReconcileState<'_>) -> Flow<Next> {
-        Ok(match (&self.confirmed, self.overdue.last()) {
+    fn advance(&mut self, _: &Inputs<'_>, _: &mut Drafts<'_>, _: &mut Outputs) -> Next {
+        match (&self.confirmed, self.overdue.last()) {
             (Some(job), _) => Next::Request(ReconcileRequest::delete(job, true)),
             (None, Some(job)) => Next::Request(ReconcileRequest::GetJob { key: job.key.clone() }),
-            (None, None) => Next::Continue,
-        })
+            (None, None) => Next::Finished(Handoff::Requested(std::mem::take(&mut self.requested))),
+        }
     }
 
-    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+    fn on_response(
+        &mut self,
+        inputs: &Inputs<'_>,
+        drafts: &mut Drafts<'_>,
+        outputs: &mut Outputs,
+        response: ReconcileResponse,
+    ) -> Flow {
         if let Some(job) = self.confirmed.take() {
-            state.on_overdue_deleted(&job, response);
+            on_overdue_deleted(inputs, drafts, outputs, &job, response);
         } else if let Some(job) = self.overdue.pop() {
-            self.confirmed = state.on_overdue_checked(&job.uid, response);
+            self.confirmed = on_overdue_checked(inputs, &drafts.memory.runs.journal, outputs, &job.uid, response);
         }
-        Ok(())
+        Continue(())
     }
 
     fn purpose(&self) -> Purpose<'_> {
         self.confirmed.as_deref().map_or(Purpose::Decision, Purpose::DeleteOverdue)
     }
+
+    fn waiting_run(&self) -> Option<&RunId> {
+        self.requested.first()
+    }
 }
 
-impl ReconcileState<'_> {
-    /// The active Jobs that exceed `max-duration`.
-    fn find_overdue(&mut self) -> Vec<Arc<Job>> {
-        let mut overdue = Vec::new();
-        let Some(limit) = self.base.policy().max_duration else { return overdue };
-        for job in self.children.clone() {
-            // A run is recorded before its Job is deleted, or a crash could repeat it.
-            if !self.is_active(&job.uid) || !self.base.status.active.iter().any(|entry| entry.uid == job.uid) {
-                continue;
-            }
-            if self.is_stopping(&job) {
-                continue;
-            }
-            let queued_until = self.queued_until.iter().find(|(uid, _)| *uid == job.uid).map(|(_, until)| *until);
-            let begin = job.creation_time.max(queued_until);
-            // Timestamps are rounded down to a second.
-            let end = begin.and_then(|begin| begin.checked_add_signed(limit + TimeDelta::seconds(1)));
-            match end.map(|end| self.job_status_stale_until().map_or(end, |until| until.max(end))) {
-                Some(end) if end <= self.now => overdue.push(job),
-                end => self.requeue_by(end),
-            }
+/// The active Jobs that exceed `max-duration`.
+fn find_overdue(inputs: &Inputs<'_>, drafts: &Drafts<'_>, outputs: &mut Outputs) -> Vec<Arc<Job>> {
+    let mut overdue = Vec::new();
+    let Some(limit) = inputs.base.policy().max_duration else { return overdue };
+    for job in &drafts.children {
+        // A run is recorded before its Job is deleted, or a crash could repeat it.
+        if !drafts.status.is_active(&job.uid) || !inputs.base.status.active.iter().any(|entry| entry.uid == job.uid) {
+            continue;
         }
-        overdue
-    }
-
-    /// Whether `job` is being deleted and its run has an outcome. It stays active until its Pods have ended.
-    fn is_stopping(&self, job: &Job) -> bool {
-        let history = self.memory.runs.journal.history();
-        let has_outcome = || match job.scheduled_time {
-            Some(at) => {
-                Some(at) <= history.log.trimmed_through
-                    || history.scheduled().any(|run| unix_minutes(run.at) == unix_minutes(at))
-            }
-            None => self.requested_run(&job.key.name).is_none(),
-        };
-        job.deleting && has_outcome()
-    }
-
-    /// Handles the GET that precedes the deletion of an overdue Job, which may have finished since the cache showed it.
-    /// Returns the Job if it is still to be deleted.
-    fn on_overdue_checked(&mut self, uid: &Uid, response: ReconcileResponse) -> Option<Arc<Job>> {
-        match job_of(response) {
-            Ok(job) if job.uid == *uid && job.finish.is_none() && self.controls(&job) && !self.is_stopping(&job) => {
-                return Some(job);
-            }
-            Err(failure) if !failure.is_not_found() => self.outcome.left_over = Some(StepError::of(&failure)),
-            _ => {}
+        if is_stopping(inputs, &drafts.memory.runs.journal, job) {
+            continue;
         }
-        None
-    }
-
-    fn on_overdue_deleted(&mut self, job: &Arc<Job>, response: ReconcileResponse) {
-        match self.report_deletion(job, response) {
-            Ok(()) => {}
-            Err(failure) if failure.is_withdrawn() => return self.requeue_by(Some(self.time)),
-            Err(failure) => {
-                self.outcome.left_over = Some(StepError::of(&failure));
-                return;
-            }
+        let queued_until = inputs.queued_until.iter().find(|(uid, _)| *uid == job.uid).map(|(_, until)| *until);
+        let begin = job.creation_time.max(queued_until);
+        // Timestamps are rounded down to a second.
+        let end = begin.and_then(|begin| begin.checked_add_signed(limit + TimeDelta::seconds(1)));
+        match end.map(|end| inputs.job_status_stale_until().map_or(end, |until| until.max(end))) {
+            Some(end) if end <= inputs.now => overdue.push(job.clone()),
+            end => outputs.requeue_by(end),
         }
-        self.observe_deleted(job, JobResult::TimedOut);
-        self.warn("RunTimedOut", format!("Deleted Job {}: it exceeded {PREFIX}max-duration", job.key.name), None);
     }
+    overdue
+}
 
-    /// Warns if the loss of the run history may have ended a pause. It is called when the actor has found no stored
-    /// history and has rebuilt what it can from the Jobs.
-    pub(super) fn report_lost_pause(&mut self) {
-        let status = &self.base.status;
-        let may_have_failed = match self.base.history {
-            StoredHistory::Missing => {
-                status.last_schedule_time > status.last_successful_time && status.active.is_empty()
-            }
-            _ => true,
-        };
-        if self.base.policy().pause_after_failures.is_none() || !may_have_failed {
+/// Whether `job` is being deleted and its run has an outcome. It stays active until its Pods have ended.
+fn is_stopping(inputs: &Inputs<'_>, journal: &Journal, job: &Job) -> bool {
+    let history = journal.history();
+    let has_outcome = || match job.scheduled_time {
+        Some(at) => {
+            Some(at) <= history.log.trimmed_through
+                || history.scheduled().any(|run| unix_minutes(run.at) == unix_minutes(at))
+        }
+        None => requested_run(inputs, journal, &job.key.name).is_none(),
+    };
+    job.deleting && has_outcome()
+}
+
+/// Handles the GET that precedes the deletion of an overdue Job, which may have finished since the cache showed it.
+/// Returns the Job if it is still to be deleted.
+fn on_overdue_checked(
+    inputs: &Inputs<'_>,
+    journal: &Journal,
+    outputs: &mut Outputs,
+    uid: &Uid,
+    response: ReconcileResponse,
+) -> Option<Arc<Job>> {
+    match job_of(response) {
+        Ok(job)
+            if job.uid == *uid
+                && job.finish.is_none()
+                && inputs.controls(&job)
+                && !is_stopping(inputs, journal, &job) =>
+        {
+            return Some(job);
+        }
+        Err(failure) if !failure.is_not_found() => outputs.outcome.left_over = Some(StepError::of(&failure)),
+        _ => {}
+    }
+    None
+}
+
+fn on_overdue_deleted(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    job: &Arc<Job>,
+    response: ReconcileResponse,
+) {
+    match report_deletion(inputs, outputs, job, response) {
+        Ok(()) => {}
+        Err(failure) if failure.is_withdrawn() => return outputs.requeue_by(Some(inputs.time)),
+        Err(failure) => {
+            outputs.outcome.left_over = Some(StepError::of(&failure));
             return;
         }
-        self.update_pause();
-        if self.memory.runs.journal.edit_and_flush().scheduling.paused.is_none() {
-            let message = format!(
-                "The run history is missing, copied or unreadable. If {PREFIX}pause-after-failures had paused this \
-                 CronJob, that pause has ended. Set spec.suspend to stop its runs"
-            );
-            self.warn("PauseStateLost", message, None);
-        }
     }
+    observe_deleted(inputs, drafts, outputs, job, JobResult::TimedOut);
+    outputs.warn("RunTimedOut", format!("Deleted Job {}: it exceeded {PREFIX}max-duration", job.key.name), None);
+}
 
-    /// Begins or ends the pause after failures.
-    pub(super) fn update_pause(&mut self) {
-        let (policy, journal) = (self.base.policy(), &mut self.memory.runs.journal);
-        if !policy.errors.is_empty() {
-            return;
-        }
-        if policy.resume.is_some() && policy.resume != journal.history().scheduling.resume {
-            let history = journal.edit_and_flush();
-            (history.scheduling.resume, history.scheduling.paused, history.scheduling.consecutive_failures) =
-                (policy.resume, None, 0);
-        }
-        let history = journal.history();
-        let paused = policy.pause_after_failures.and_then(|limit| {
-            history
-                .scheduling
-                .paused
-                .or((history.scheduling.consecutive_failures >= limit).then(|| self.now.trunc_subsecs(0)))
-        });
-        if paused != history.scheduling.paused {
-            journal.edit_and_flush().scheduling.paused = paused;
-        }
+/// Warns if the loss of the run history may have ended a pause. It is called when the actor has found no stored
+/// history and has rebuilt what it can from the Jobs.
+pub(super) fn report_lost_pause(inputs: &Inputs<'_>, journal: &mut Journal, outputs: &mut Outputs) {
+    let status = &inputs.base.status;
+    let may_have_failed = match inputs.base.history {
+        StoredHistory::Missing => status.last_schedule_time > status.last_successful_time && status.active.is_empty(),
+        _ => true,
+    };
+    if inputs.base.policy().pause_after_failures.is_none() || !may_have_failed {
+        return;
+    }
+    update_pause(inputs, journal);
+    if journal.edit_and_flush().scheduling.paused.is_none() {
+        let message = format!(
+            "The run history is missing, copied or unreadable. If {PREFIX}pause-after-failures had paused this \
+             CronJob, that pause has ended. Set spec.suspend to stop its runs"
+        );
+        outputs.warn("PauseStateLost", message, None);
+    }
+}
+
+/// Begins or ends the pause after failures.
+pub(super) fn update_pause(inputs: &Inputs<'_>, journal: &mut Journal) {
+    let policy = inputs.base.policy();
+    if !policy.errors.is_empty() {
+        return;
+    }
+    if policy.resume.is_some() && policy.resume != journal.history().scheduling.resume {
+        let history = journal.edit_and_flush();
+        (history.scheduling.resume, history.scheduling.paused, history.scheduling.consecutive_failures) =
+            (policy.resume, None, 0);
+    }
+    let history = journal.history();
+    let paused = policy.pause_after_failures.and_then(|limit| {
+        history
+            .scheduling
+            .paused
+            .or((history.scheduling.consecutive_failures >= limit).then(|| inputs.now.trunc_subsecs(0)))
+    });
+    if paused != history.scheduling.paused {
+        journal.edit_and_flush().scheduling.paused = paused;
     }
 }

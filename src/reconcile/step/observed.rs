@@ -7,14 +7,22 @@
 //! `lost-job-recorded`).
 
 use std::collections::VecDeque;
+use std::ops::ControlFlow::Continue;
 use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
+use super::drafts::Drafts;
 use super::dry_run::{UpstreamWrite, upstream_write};
-use super::phase::{Flow, Next, Phase, Purpose};
-use super::{ReconcileState, Settings, cronjob_of, is_child};
+use super::inputs::Inputs;
+use super::outputs::Outputs;
+use super::phase::{Flow, Handoff, NewBase, Next, Phase, Purpose};
+use super::problems::report_problems;
+use super::{Settings, cronjob_of};
 use crate::model::{CronJob, EventType, Job, Role, WallTime};
+use crate::plan::CronJobObject;
+use crate::reconcile::journal::Journal;
+use crate::reconcile::memory::Memory;
 use crate::reconcile::request::{CronJobValidity, ReconcileRequest, ReconcileResponse};
 use crate::reconcile::unrecorded::{record_run, scheduled_run};
 
@@ -43,31 +51,44 @@ pub(in crate::reconcile) struct GateState {
 }
 
 /// The phase that adds Jobs to the status of a CronJob that another controller runs, which lacks them because of us.
-pub(super) struct RecordLost(VecDeque<Arc<Job>>);
+pub(super) struct RecordLost {
+    jobs: VecDeque<Arc<Job>>,
+    /// The response to the last patch, until the driver has it.
+    patched: Option<Arc<CronJobObject>>,
+}
 
 impl RecordLost {
-    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Self {
-        let lost = if state.role() == Role::Observes { state.lost_job() } else { None };
-        Self(state.left_behind.take().into_iter().chain(lost).collect())
+    pub(super) fn begin(inputs: &Inputs<'_>, memory: &mut Memory, outputs: &mut Outputs) -> Self {
+        let lost = if inputs.role(memory) == Role::Observes { lost_job(inputs, memory, outputs) } else { None };
+        Self { jobs: inputs.left_behind.iter().cloned().chain(lost).collect(), patched: None }
     }
 }
 
 impl Phase for RecordLost {
-    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next> {
-        while let Some(job) = self.0.front() {
-            if let Some(request) = state.record_lost(job) {
-                return Ok(Next::Request(request));
-            }
-            self.0.pop_front();
+    fn advance(&mut self, inputs: &Inputs<'_>, _: &mut Drafts<'_>, _: &mut Outputs) -> Next {
+        if let Some(cronjob) = self.patched.take() {
+            return Next::Rebase(NewBase::Live(cronjob));
         }
-        Ok(Next::Continue)
+        while let Some(job) = self.jobs.front() {
+            if let Some(request) = record_lost(inputs, job) {
+                return Next::Request(request);
+            }
+            self.jobs.pop_front();
+        }
+        Next::Finished(Handoff::Nothing)
     }
 
-    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
-        if let Some(job) = self.0.pop_front() {
-            state.on_lost_recorded(&job, response);
+    fn on_response(
+        &mut self,
+        inputs: &Inputs<'_>,
+        drafts: &mut Drafts<'_>,
+        outputs: &mut Outputs,
+        response: ReconcileResponse,
+    ) -> Flow {
+        if let Some(job) = self.jobs.pop_front() {
+            self.patched = on_lost_recorded(inputs, drafts, outputs, &job, response);
         }
-        Ok(())
+        Continue(())
     }
 
     fn purpose(&self) -> Purpose<'_> {
@@ -75,137 +96,139 @@ impl Phase for RecordLost {
     }
 }
 
-impl ReconcileState<'_> {
-    /// Prepares the reconcile of an observed CronJob. It starts no run, and only lets the monitor update the run
-    /// history.
-    pub(super) fn observe_only(&mut self) {
-        self.report_problems();
-        self.memory.runs.forget_open();
-        self.validity = CronJobValidity::Valid;
-        self.status.load_active(self.base.status.active.clone(), false);
-        if self.memory.runs.journal.history().scheduling.observed.is_none_or(|since| since > self.now) {
-            let since = self.observation_start();
-            let history = self.memory.runs.journal.edit_and_flush();
-            (history.scheduling.observed, history.scheduling.paused) = (Some(since), None);
+/// Prepares the reconcile of an observed CronJob. It starts no run, and only lets the monitor update the run history.
+pub(super) fn observe_only(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
+    report_problems(inputs, drafts, outputs);
+    drafts.memory.runs.forget_open();
+    outputs.validity = CronJobValidity::Valid;
+    drafts.status.load_active(inputs.base.status.active.clone(), false);
+    if drafts.history().scheduling.observed.is_none_or(|since| since > inputs.now) {
+        let since = observation_start(inputs, &drafts.memory.runs.journal);
+        let history = drafts.memory.runs.journal.edit_and_flush();
+        (history.scheduling.observed, history.scheduling.paused) = (Some(since), None);
+    }
+}
+
+/// The time after which the scheduled runs are recorded. A CronJob may be released while a run waits for an active
+/// Job. That run has no outcome yet, so the record continues from the last run that started.
+fn observation_start(inputs: &Inputs<'_>, journal: &Journal) -> WallTime {
+    let now = inputs.now.trunc_subsecs(0);
+    // The runs that a lapse has cost are recorded too, unless a policy may have skipped them anyway.
+    if let Some(lapsed) = journal.history().scheduling.lapsed
+        && inputs.base.status.last_schedule_time <= Some(lapsed)
+        && !inputs.base.policy().is_set
+    {
+        return lapsed.min(now);
+    }
+    let blocked = journal.history().scheduling.blocked.as_ref();
+    let has_waiting_run = blocked.is_some_and(|blocked| blocked.cause.reason.is_concurrency());
+    match inputs.base.status.last_schedule_time {
+        Some(last_run) if has_waiting_run => last_run.min(now),
+        _ => now,
+    }
+}
+
+/// Whether the run history may be written now. The write is conditional on the version of the CronJob that is
+/// checked here.
+pub(super) fn pass_write_gate(inputs: &Inputs<'_>, memory: &mut Memory, outputs: &mut Outputs) -> bool {
+    let (settings, now) = (Settings { flavor: inputs.profile.flavor, local_zone: inputs.local }, inputs.time);
+    let expected = upstream_write(settings, &as_upstream_sees_it(inputs), inputs.cache, now, now + HORIZON);
+    let newest_run = scheduled_children(inputs).map(|(at, _)| at).max();
+    let gate = memory.gate.get_or_insert_default();
+    let upkeep_since = gate.upkeep_since.take().unwrap_or(now).min(now);
+    let closed_until = match expected {
+        UpstreamWrite::Nothing => None,
+        UpstreamWrite::Run => Some(now + TRY_AGAIN_AFTER),
+        UpstreamWrite::Upkeep if now - upkeep_since >= UPKEEP_WITHIN => None,
+        UpstreamWrite::Upkeep => {
+            gate.upkeep_since = Some(upkeep_since);
+            Some(upkeep_since + UPKEEP_WITHIN)
+        }
+    };
+    if closed_until.is_none() {
+        gate.sent_at = Some(now);
+        if gate.unrecorded_since.is_none() {
+            gate.newest_run = newest_run;
         }
     }
+    outputs.requeue_by(closed_until);
+    closed_until.is_none()
+}
 
-    /// The time after which the scheduled runs are recorded. A CronJob may be released while a run waits for an active
-    /// Job. That run has no outcome yet, so the record continues from the last run that started.
-    fn observation_start(&self) -> WallTime {
-        let now = self.now.trunc_subsecs(0);
-        // The runs that a lapse has cost are recorded too, unless a policy may have skipped them anyway.
-        if let Some(lapsed) = self.history().scheduling.lapsed
-            && self.base.status.last_schedule_time <= Some(lapsed)
-            && !self.base.policy().is_set
-        {
-            return lapsed.min(now);
+/// The CronJob for the gate's prediction. With a deadline of 0 the other controller does only its upkeep, as for a
+/// suspended CronJob. `base` does not have that 0 if the CronJob has a real deadline too.
+fn as_upstream_sees_it(inputs: &Inputs<'_>) -> Arc<CronJob> {
+    let mut cronjob = inputs.base.cronjob.clone();
+    if inputs.base.has_zero_deadline() {
+        Arc::make_mut(&mut cronjob).spec.suspend = true;
+    }
+    cronjob
+}
+
+/// The Jobs of the scheduled runs, each with its scheduled time.
+fn scheduled_children(inputs: &Inputs<'_>) -> impl Iterator<Item = (WallTime, Arc<Job>)> {
+    let jobs = inputs.cache.children(&inputs.base.uid).into_iter();
+    let children = jobs.filter(|job| inputs.is_child(job));
+    children.filter_map(|job| Some((scheduled_run(&inputs.base, &job)?, job)))
+}
+
+/// A scheduled Job that has appeared after our last write, and that the other controller has failed to record.
+fn lost_job(inputs: &Inputs<'_>, memory: &mut Memory, outputs: &mut Outputs) -> Option<Arc<Job>> {
+    let gate = memory.gate.as_ref()?;
+    // A create that began later was decided on a version of the CronJob that includes our write.
+    let latest_creation = Some(gate.sent_at? + HORIZON * 2);
+    let known_through = gate.newest_run.max(inputs.base.status.last_schedule_time);
+    let is_lost = |(at, job): &(WallTime, Arc<Job>)| Some(*at) > known_through && job.creation_time <= latest_creation;
+    let lost = scheduled_children(inputs).find(is_lost);
+    let gate = memory.gate.as_mut()?;
+    let since = gate.unrecorded_since.take().unwrap_or(inputs.now).min(inputs.now);
+    let (_, job) = lost?;
+    gate.unrecorded_since = Some(since);
+    if inputs.now >= since + RECORDED_WITHIN {
+        return Some(job);
+    }
+    outputs.requeue_by(Some(since + RECORDED_WITHIN));
+    None
+}
+
+/// The status patch that records `job`. It does not wait at the gate, because without it the next run may overlap
+/// `job`.
+fn record_lost(inputs: &Inputs<'_>, job: &Job) -> Option<ReconcileRequest> {
+    let mut status = inputs.base.status.clone();
+    let at = scheduled_run(&inputs.base, job).filter(|at| Some(*at) > status.last_schedule_time)?;
+    record_run(&mut status, inputs.profile.flavor, job, at);
+    Some(ReconcileRequest::PatchStatus { base: inputs.base.cronjob.clone(), status, history: None })
+}
+
+/// Returns the CronJob to continue with, if the patch has succeeded.
+fn on_lost_recorded(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    job: &Job,
+    response: ReconcileResponse,
+) -> Option<Arc<CronJobObject>> {
+    let lost = format!("Job {}, which its controller did not record", job.key.name);
+    match cronjob_of(response) {
+        Ok(cronjob) => {
+            outputs.emit(EventType::Normal, "RecordedJob", format!("Added to the status: {lost}"));
+            let newer = drafts.memory.on_written(&inputs.base, cronjob, inputs.now);
+            drafts.status.load_active(newer.status.active.clone(), false);
+            return Some(newer);
         }
-        let blocked = self.memory.runs.journal.history().scheduling.blocked.as_ref();
-        let has_waiting_run = blocked.is_some_and(|blocked| blocked.cause.reason.is_concurrency());
-        match self.base.status.last_schedule_time {
-            Some(last_run) if has_waiting_run => last_run.min(now),
-            _ => now,
+        Err(failure) if failure.is_permanent() => {
+            drafts.memory.gate = None;
+            outputs.warn("FailedRecordJob", format!("Cannot add to the status: {lost}: {}", failure.brief()), None);
         }
+        Err(_) => outputs.requeue_by(Some(inputs.time + RECORDED_WITHIN)),
     }
-
-    /// Whether the run history may be written now. The write is conditional on the version of the CronJob that is
-    /// checked here.
-    pub(super) fn pass_write_gate(&mut self) -> bool {
-        let (settings, now) = (Settings { flavor: self.profile.flavor, local_zone: self.local }, self.time);
-        let expected = upstream_write(settings, &self.as_upstream_sees_it(), self.cache, now, now + HORIZON);
-        let newest_run = self.scheduled_children().map(|(at, _)| at).max();
-        let gate = self.memory.gate.get_or_insert_default();
-        let upkeep_since = gate.upkeep_since.take().unwrap_or(now).min(now);
-        let closed_until = match expected {
-            UpstreamWrite::Nothing => None,
-            UpstreamWrite::Run => Some(now + TRY_AGAIN_AFTER),
-            UpstreamWrite::Upkeep if now - upkeep_since >= UPKEEP_WITHIN => None,
-            UpstreamWrite::Upkeep => {
-                gate.upkeep_since = Some(upkeep_since);
-                Some(upkeep_since + UPKEEP_WITHIN)
-            }
-        };
-        if closed_until.is_none() {
-            gate.sent_at = Some(now);
-            if gate.unrecorded_since.is_none() {
-                gate.newest_run = newest_run;
-            }
-        }
-        self.requeue_by(closed_until);
-        closed_until.is_none()
-    }
-
-    /// The CronJob for the gate's prediction. With a deadline of 0 the other controller does only its upkeep, as for a
-    /// suspended CronJob. `base` does not have that 0 if the CronJob has a real deadline too.
-    fn as_upstream_sees_it(&self) -> Arc<CronJob> {
-        let mut cronjob = self.base.cronjob.clone();
-        if self.base.has_zero_deadline() {
-            Arc::make_mut(&mut cronjob).spec.suspend = true;
-        }
-        cronjob
-    }
-
-    /// The Jobs of the scheduled runs, each with its scheduled time.
-    fn scheduled_children(&self) -> impl Iterator<Item = (WallTime, Arc<Job>)> {
-        let jobs = self.cache.children(&self.base.uid).into_iter();
-        let children = jobs.filter(|job| is_child(job, &self.base, self.profile));
-        children.filter_map(|job| Some((scheduled_run(&self.base, &job)?, job)))
-    }
-
-    /// A scheduled Job that has appeared after our last write, and that the other controller has failed to record.
-    fn lost_job(&mut self) -> Option<Arc<Job>> {
-        let gate = self.memory.gate.as_ref()?;
-        // A create that began later was decided on a version of the CronJob that includes our write.
-        let latest_creation = Some(gate.sent_at? + HORIZON * 2);
-        let known_through = gate.newest_run.max(self.base.status.last_schedule_time);
-        let is_lost =
-            |(at, job): &(WallTime, Arc<Job>)| Some(*at) > known_through && job.creation_time <= latest_creation;
-        let lost = self.scheduled_children().find(is_lost);
-        let gate = self.memory.gate.as_mut()?;
-        let since = gate.unrecorded_since.take().unwrap_or(self.now).min(self.now);
-        let (_, job) = lost?;
-        gate.unrecorded_since = Some(since);
-        if self.now >= since + RECORDED_WITHIN {
-            return Some(job);
-        }
-        self.requeue_by(Some(since + RECORDED_WITHIN));
-        None
-    }
-
-    /// The status patch that records `job`. It does not wait at the gate, because without it the next run may overlap
-    /// `job`.
-    fn record_lost(&self, job: &Job) -> Option<ReconcileRequest> {
-        let mut status = self.base.status.clone();
-        let at = scheduled_run(&self.base, job).filter(|at| Some(*at) > status.last_schedule_time)?;
-        record_run(&mut status, self.profile.flavor, job, at);
-        Some(ReconcileRequest::PatchStatus { base: self.base.cronjob.clone(), status, history: None })
-    }
-
-    fn on_lost_recorded(&mut self, job: &Job, response: ReconcileResponse) {
-        let lost = format!("Job {}, which its controller did not record", job.key.name);
-        match cronjob_of(response) {
-            Ok(cronjob) => {
-                self.emit(EventType::Normal, "RecordedJob", format!("Added to the status: {lost}"));
-                let newer = self.memory.on_written(&self.base, cronjob, self.now);
-                self.set_base(newer);
-                self.status.load_active(self.base.status.active.clone(), false);
-            }
-            Err(failure) if failure.is_permanent() => {
-                self.memory.gate = None;
-                self.warn("FailedRecordJob", format!("Cannot add to the status: {lost}: {}", failure.brief()), None);
-            }
-            Err(_) => self.requeue_by(Some(self.time + RECORDED_WITHIN)),
-        }
-    }
+    None
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::model::{CronJobSelector, Flavor};
-    use crate::plan::CronJobObject;
-    use crate::reconcile::Memory;
     use crate::reconcile::fixtures::{Scenario, at, run};
     use crate::reconcile::request::Context;
     use crate::reconcile::step::Reconcile;

@@ -1,63 +1,94 @@
 //! The last requests of a CronJob's reconcile, which write the status and the run history annotation (rule
 //! `run-history`). Where the API allows it, one status patch carries both.
 
+use std::ops::ControlFlow::Continue;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::phase::{Flow, Next, Phase, Purpose};
-use super::{ReconcileState, cronjob_of};
+use super::backlog::{fall_behind, has_delayed_next_run};
+use super::coordination::settle_queue;
+use super::cronjob_of;
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::observed::pass_write_gate;
+use super::outputs::Outputs;
+use super::phase::{Flow, Handoff, NewBase, Next, Phase, Purpose};
+use super::requested::{can_store_history, requests_are_stored};
+use super::status::StatusDraft;
 use crate::model::{ApiFailure, HISTORY_ANNOTATION, History, Role, StoredHistory};
 use crate::plan::{CronJobObject, fingerprint};
 use crate::reconcile::call::{Retry, StepError};
-use crate::reconcile::journal::WritePause;
+use crate::reconcile::journal::{Journal, WritePause};
+use crate::reconcile::memory::Memory;
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
 /// A shorter pause of the history is not worth a Warning: a few deployments in a row cause one.
 const SHORTEST_REPORTED_PAUSE: TimeDelta = TimeDelta::minutes(1);
 
-/// The last phase, in the state of its next request.
+/// The last phase, in the state of its next step.
 pub(super) enum Write {
     /// The status, with the run history if the API allows that.
     StatusAndHistory(Arc<History>),
     Status,
+    /// The status is written, and this is the CronJob to continue with.
+    StatusWritten(Arc<CronJobObject>),
+    /// Goes on to the run history, unless the next run has waited for the status write.
+    AfterStatus,
     /// What no status write has carried.
     History,
+    HistoryWritten(Arc<CronJobObject>),
     Done,
 }
 
 impl Write {
-    pub(super) fn begin(state: &mut ReconcileState<'_>) -> Self {
-        state.prepare_writes();
-        if !state.status.is_changed() {
+    pub(super) fn begin(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &Outputs) -> Self {
+        prepare_writes(inputs, drafts, outputs);
+        if !drafts.status.is_changed() {
             return Self::History;
         }
-        let history = if state.profile.status_takes_annotations { state.history_snapshot() } else { None };
+        let history = if inputs.profile.status_takes_annotations { history_snapshot(inputs, drafts) } else { None };
         history.map_or(Self::Status, Self::StatusAndHistory)
     }
 }
 
 impl Phase for Write {
-    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next> {
+    fn advance(&mut self, inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Next {
+        if matches!(self, Self::AfterStatus) {
+            *self = if has_delayed_next_run(inputs, drafts, outputs) { Self::Done } else { Self::History };
+        }
         let request = match self {
-            Self::StatusAndHistory(history) => Some(state.write_status(Some(history.clone()))),
-            Self::Status => Some(state.write_status(None)),
-            Self::History => state.write_history(),
-            Self::Done => None,
+            Self::StatusAndHistory(history) => Some(write_status(inputs, &drafts.status, Some(history.clone()))),
+            Self::Status => Some(write_status(inputs, &drafts.status, None)),
+            Self::History => write_history(inputs, drafts, outputs),
+            Self::StatusWritten(cronjob) => {
+                let base = NewBase::Written(cronjob.clone());
+                *self = Self::AfterStatus;
+                return Next::Rebase(base);
+            }
+            Self::HistoryWritten(cronjob) => {
+                let base = NewBase::Written(cronjob.clone());
+                *self = Self::Done;
+                return Next::Rebase(base);
+            }
+            Self::AfterStatus | Self::Done => None,
         };
-        Ok(request.map_or(Next::Continue, Next::Request))
+        request.map_or(Next::Finished(Handoff::Nothing), Next::Request)
     }
 
-    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow {
+    fn on_response(
+        &mut self,
+        inputs: &Inputs<'_>,
+        drafts: &mut Drafts<'_>,
+        outputs: &mut Outputs,
+        response: ReconcileResponse,
+    ) -> Flow {
         *self = match self {
-            Self::StatusAndHistory(_) => state.on_status_written(true, response),
-            Self::Status => state.on_status_written(false, response),
-            Self::History | Self::Done => {
-                state.on_history_written(response);
-                Self::Done
-            }
+            Self::StatusAndHistory(_) => on_status_written(inputs, drafts, outputs, true, response),
+            Self::Status => on_status_written(inputs, drafts, outputs, false, response),
+            _ => on_history_written(inputs, drafts.memory, outputs, response),
         };
-        Ok(())
+        Continue(())
     }
 
     fn purpose(&self) -> Purpose<'_> {
@@ -65,166 +96,174 @@ impl Phase for Write {
     }
 }
 
-impl ReconcileState<'_> {
-    fn prepare_writes(&mut self) {
-        self.settle_queue();
-        // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
-        (self.children, self.live) = (Vec::new(), None);
-        // The CLI knows of a pause only from the stored history.
-        let is_pause_stored =
-            self.memory.runs.journal.history().scheduling.paused == self.base.history.get().scheduling.paused;
-        if !self.requests_are_stored() || !is_pause_stored {
-            self.memory.runs.journal.edit_and_flush();
-        }
-        let runs = &self.memory.runs;
-        if runs.unpersisted_active().is_some_and(|at| runs.needs_lookup(at)) {
-            // The reconcile failed before it looked up the run's Job. Advancing `lastScheduleTime` without an entry in
-            // `status.active` would make the run look finished.
-            self.status.withhold_starts(&self.base.status);
-        }
+fn prepare_writes(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &Outputs) {
+    settle_queue(drafts, outputs);
+    // In a burst thousands of reconciles wait here, so everything that only the decision needed is freed.
+    drafts.children = Vec::new();
+    // The CLI knows of a pause only from the stored history.
+    let is_pause_stored = drafts.history().scheduling.paused == inputs.base.history.get().scheduling.paused;
+    if !requests_are_stored(inputs, &drafts.memory.runs.journal) || !is_pause_stored {
+        drafts.memory.runs.journal.edit_and_flush();
     }
-
-    /// Copies the cutoff from the last edit of the schedule into the run history.
-    pub(super) fn store_cutoff(&mut self) {
-        let cutoff = self.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&self.base)));
-        let is_valid =
-            || self.base.policy().errors.is_empty() && (cutoff.is_none() || self.valid_pending_runs().is_some());
-        if self.role() != Role::Runs || is_valid() {
-            self.memory.runs.journal.set_cutoff(cutoff);
-        }
-        // This actor has seen every edit. An outdated fingerprint would make a reader of the history assume an edit
-        // whose cutoff was not stored.
-        let schedule = self.history().scheduling.observed_schedule.map(|_| fingerprint(&self.base));
-        if schedule != self.history().scheduling.observed_schedule {
-            self.memory.runs.journal.edit_and_flush().scheduling.observed_schedule = schedule;
-        }
+    let runs = &drafts.memory.runs;
+    if runs.unpersisted_active().is_some_and(|at| runs.needs_lookup(at)) {
+        // The reconcile failed before it looked up the run's Job. Advancing `lastScheduleTime` without an entry in
+        // `status.active` would make the run look finished.
+        drafts.status.withhold_starts(&inputs.base.status);
     }
+}
 
-    fn write_status(&self, history: Option<Arc<History>>) -> ReconcileRequest {
-        let status = self.status.to_status();
-        ReconcileRequest::PatchStatus { base: self.base.cronjob.clone(), status, history }
+/// Copies the cutoff from the last edit of the schedule into the run history.
+pub(super) fn store_cutoff(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>) {
+    let cutoff = drafts.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&inputs.base)));
+    let is_valid =
+        || inputs.base.policy().errors.is_empty() && (cutoff.is_none() || drafts.valid_pending_runs(inputs).is_some());
+    if inputs.role(drafts.memory) != Role::Runs || is_valid() {
+        drafts.memory.runs.journal.set_cutoff(cutoff);
     }
+    // This actor has seen every edit. An outdated fingerprint would make a reader of the history assume an edit
+    // whose cutoff was not stored.
+    let schedule = drafts.history().scheduling.observed_schedule.map(|_| fingerprint(&inputs.base));
+    if schedule != drafts.history().scheduling.observed_schedule {
+        drafts.memory.runs.journal.edit_and_flush().scheduling.observed_schedule = schedule;
+    }
+}
 
-    /// Returns what to write next.
-    fn on_status_written(&mut self, with_history: bool, response: ReconcileResponse) -> Write {
-        match cronjob_of(response) {
-            Ok(cronjob) => {
-                self.on_patched(cronjob, with_history);
-                if self.has_delayed_next_run() { Write::Done } else { Write::History }
+fn write_status(inputs: &Inputs<'_>, status: &StatusDraft, history: Option<Arc<History>>) -> ReconcileRequest {
+    let status = status.to_status();
+    ReconcileRequest::PatchStatus { base: inputs.base.cronjob.clone(), status, history }
+}
+
+/// Returns what to write next.
+fn on_status_written(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    with_history: bool,
+    response: ReconcileResponse,
+) -> Write {
+    match cronjob_of(response) {
+        Ok(cronjob) => Write::StatusWritten(on_patched(inputs, drafts.memory, outputs, cronjob, with_history)),
+        // The annotation may be the cause, and must never keep the status from being written.
+        Err(failure) if with_history && failure.is_permanent() => Write::Status,
+        Err(failure) => {
+            on_patch_failed(inputs, drafts.memory, outputs, &failure);
+            if failure.is_conflict() {
+                drafts.memory.conflicted = inputs.cached_version();
             }
-            // The annotation may be the cause, and must never keep the status from being written.
-            Err(failure) if with_history && failure.is_permanent() => Write::Status,
-            Err(failure) => {
-                self.on_patch_failed(&failure);
-                if failure.is_conflict() {
-                    self.memory.conflicted = self.cached_version();
-                }
-                self.memory.writes.on_unwritten_success(self.status.last_successful_time());
-                if failure.is_withdrawn() {
-                    self.requeue_by(Some(self.time));
-                    return Write::Done;
-                }
-                let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
-                self.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
-                Write::Done
+            drafts.memory.writes.on_unwritten_success(drafts.status.last_successful_time());
+            if failure.is_withdrawn() {
+                outputs.requeue_by(Some(inputs.time));
+                return Write::Done;
             }
+            let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
+            outputs.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
+            Write::Done
         }
     }
+}
 
-    /// Returns a patch for changes of the run history that no status write has carried.
-    fn write_history(&mut self) -> Option<ReconcileRequest> {
-        self.memory.runs.journal.trim(History::KEPT);
-        if !self.memory.runs.journal.needs_write() {
-            return None;
-        }
-        let history = self.history_snapshot()?;
-        if self.role() != Role::Runs && !self.pass_write_gate() {
-            return None;
-        }
-        Some(ReconcileRequest::PatchHistory { history, base: self.base.cronjob.clone() })
+/// Returns a patch for changes of the run history that no status write has carried.
+fn write_history(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Option<ReconcileRequest> {
+    drafts.memory.runs.journal.trim(History::KEPT);
+    if !drafts.memory.runs.journal.needs_write() {
+        return None;
     }
+    let history = history_snapshot(inputs, drafts)?;
+    if inputs.role(drafts.memory) != Role::Runs && !pass_write_gate(inputs, drafts.memory, outputs) {
+        return None;
+    }
+    Some(ReconcileRequest::PatchHistory { history, base: inputs.base.cronjob.clone() })
+}
 
-    fn on_history_written(&mut self, response: ReconcileResponse) {
-        match cronjob_of(response) {
-            Ok(cronjob) => self.on_patched(cronjob, true),
-            Err(failure) if failure.is_permanent() => self.on_history_rejected(&failure.message),
-            // After a conflict, the retry waits for the watch to deliver the newer version. A GET could delay the next
-            // run.
-            Err(failure) => {
-                self.on_patch_failed(&failure);
-                self.memory.runs.journal.pause_writes(WritePause::Failed, self.time);
-            }
+fn on_history_written(
+    inputs: &Inputs<'_>,
+    memory: &mut Memory,
+    outputs: &mut Outputs,
+    response: ReconcileResponse,
+) -> Write {
+    match cronjob_of(response) {
+        Ok(cronjob) => return Write::HistoryWritten(on_patched(inputs, memory, outputs, cronjob, true)),
+        Err(failure) if failure.is_permanent() => {
+            on_history_rejected(inputs, &mut memory.runs.journal, outputs, &failure.message)
+        }
+        // After a conflict, the retry waits for the watch to deliver the newer version. A GET could delay the next run.
+        Err(failure) => {
+            on_patch_failed(inputs, memory, outputs, &failure);
+            memory.runs.journal.pause_writes(WritePause::Failed, inputs.time);
         }
     }
+    Write::Done
+}
 
-    /// Returns a function that shrinks a run history to its size limit.
-    fn fitter(&self) -> impl Fn(&mut History) + use<> {
-        let (size, base) = (self.history_size, self.base.clone());
-        move |history| {
-            if let Some(size) = size {
-                history.fit(|history| size(history, &base.uid));
-            }
+/// Returns a function that shrinks a run history to its size limit.
+fn fitter(inputs: &Inputs<'_>) -> impl Fn(&mut History) + use<> {
+    let (size, base) = (inputs.history_size, inputs.base.clone());
+    move |history| {
+        if let Some(size) = size {
+            history.fit(|history| size(history, &base.uid));
         }
     }
+}
 
-    fn history_snapshot(&mut self) -> Option<Arc<History>> {
-        if !self.can_store_history() || self.base.deleting {
-            return None;
-        }
-        let next = self
-            .effective_pending_runs()
-            .filter(|_| !self.base.spec.suspend)
-            .and_then(|pending_runs| pending_runs.next_run(&mut self.budget));
-        let observed_schedule = (self.role() == Role::Observes).then(|| fingerprint(&self.base));
-        let (marked, fit) = (self.is_beside_built_in(), self.fitter());
-        self.memory.runs.journal.snapshot(next, marked, observed_schedule, fit)
+fn history_snapshot(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>) -> Option<Arc<History>> {
+    if !can_store_history(inputs, drafts.memory) || inputs.base.deleting {
+        return None;
     }
+    let next = drafts
+        .effective_pending_runs(inputs)
+        .filter(|_| !inputs.base.spec.suspend)
+        .and_then(|pending_runs| pending_runs.next_run(&mut drafts.budget));
+    let observed_schedule = (inputs.role(drafts.memory) == Role::Observes).then(|| fingerprint(&inputs.base));
+    let (marked, fit) = (inputs.is_beside_built_in(), fitter(inputs));
+    drafts.memory.runs.journal.snapshot(next, marked, observed_schedule, fit)
+}
 
-    fn on_patched(&mut self, cronjob: Arc<CronJobObject>, with_history: bool) {
-        let fit = self.fitter();
-        if with_history && !self.memory.runs.journal.on_written(&cronjob.history, self.now, fit) {
-            self.on_history_rejected("the API server or a webhook removed it");
-        } else if with_history && let StoredHistory::Corrupt(error) = &self.base.history {
-            self.warn(
-                "HistoryReset",
-                format!("Replaced the unreadable annotation {HISTORY_ANNOTATION}: {error}"),
-                None,
-            );
-        }
-        let newer = self.memory.on_written(&self.base, cronjob, self.now);
-        self.replan(newer);
+/// Returns the CronJob to continue with.
+fn on_patched(
+    inputs: &Inputs<'_>,
+    memory: &mut Memory,
+    outputs: &mut Outputs,
+    cronjob: Arc<CronJobObject>,
+    with_history: bool,
+) -> Arc<CronJobObject> {
+    let fit = fitter(inputs);
+    if with_history && !memory.runs.journal.on_written(&cronjob.history, inputs.now, fit) {
+        on_history_rejected(inputs, &mut memory.runs.journal, outputs, "the API server or a webhook removed it");
+    } else if with_history && let StoredHistory::Corrupt(error) = &inputs.base.history {
+        outputs.warn("HistoryReset", format!("Replaced the unreadable annotation {HISTORY_ANNOTATION}: {error}"), None);
     }
+    memory.on_written(&inputs.base, cronjob, inputs.now)
+}
 
-    fn on_patch_failed(&mut self, failure: &ApiFailure) {
-        if failure.is_withdrawn() {
-            self.fall_behind();
-        }
-        if failure.is_not_found() {
-            self.memory.on_gone(&self.base, self.now);
-        } else if !failure.is_conflict() {
-            self.memory.runs.journal.on_write_unconfirmed();
-        }
+fn on_patch_failed(inputs: &Inputs<'_>, memory: &mut Memory, outputs: &mut Outputs, failure: &ApiFailure) {
+    if failure.is_withdrawn() {
+        fall_behind(inputs, memory, outputs);
     }
+    if failure.is_not_found() {
+        memory.on_gone(&inputs.base, inputs.now);
+    } else if !failure.is_conflict() {
+        memory.runs.journal.on_write_unconfirmed();
+    }
+}
 
-    /// Pauses the writes of a history that another client keeps overwriting. Some operators delete Jobs each time that
-    /// they repair a CronJob, so only one that we run and that has no owner is tried again soon.
-    pub(super) fn on_history_contested(&mut self) {
-        let may_retry_soon = self.role() == Role::Runs && !self.base.has_owner;
-        let pause = if may_retry_soon { WritePause::Contested } else { WritePause::Rejected };
-        self.memory.runs.journal.pause_writes(pause, self.time);
-        if self.memory.runs.journal.retry_delay() >= SHORTEST_REPORTED_PAUSE {
-            self.warn_not_stored("another client, such as an operator, keeps removing or replacing it");
-        }
+/// Pauses the writes of a history that another client keeps overwriting. Some operators delete Jobs each time that
+/// they repair a CronJob, so only one that we run and that has no owner is tried again soon.
+pub(super) fn on_history_contested(inputs: &Inputs<'_>, memory: &mut Memory, outputs: &mut Outputs) {
+    let may_retry_soon = inputs.role(memory) == Role::Runs && !inputs.base.has_owner;
+    let pause = if may_retry_soon { WritePause::Contested } else { WritePause::Rejected };
+    memory.runs.journal.pause_writes(pause, inputs.time);
+    if memory.runs.journal.retry_delay() >= SHORTEST_REPORTED_PAUSE {
+        warn_not_stored(outputs, "another client, such as an operator, keeps removing or replacing it");
     }
+}
 
-    fn on_history_rejected(&mut self, error: &str) {
-        self.memory.runs.journal.pause_writes(WritePause::Rejected, self.time);
-        self.warn_not_stored(error);
-    }
+fn on_history_rejected(inputs: &Inputs<'_>, journal: &mut Journal, outputs: &mut Outputs, error: &str) {
+    journal.pause_writes(WritePause::Rejected, inputs.time);
+    warn_not_stored(outputs, error);
+}
 
-    fn warn_not_stored(&mut self, error: &str) {
-        let message =
-            format!("Cannot store the annotation {HISTORY_ANNOTATION}; scheduled runs are not affected: {error}");
-        self.warn("HistoryNotStored", message, None);
-    }
+fn warn_not_stored(outputs: &mut Outputs, error: &str) {
+    let message = format!("Cannot store the annotation {HISTORY_ANNOTATION}; scheduled runs are not affected: {error}");
+    outputs.warn("HistoryNotStored", message, None);
 }

@@ -1,39 +1,88 @@
 //! [`Phase`], the interface between the driver and each part of a reconcile.
 
-use super::ReconcileState;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::outputs::Outputs;
 use crate::model::Job;
-use crate::plan::RunId;
+use crate::plan::{CronJobObject, RunId};
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
-/// One part of a reconcile. It owns its remaining work, and shares only the [`ReconcileState`] with the other phases.
+/// One part of a reconcile. It owns its remaining work, and returns what the next phase needs as a [`Handoff`].
 pub(super) trait Phase: Send + Sync {
-    /// Works until it needs a response or has finished.
-    fn advance(&mut self, state: &mut ReconcileState<'_>) -> Flow<Next>;
+    /// Works until it needs something from the driver or has finished.
+    fn advance(&mut self, inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Next;
 
     /// Takes the response to the request that [`Self::advance`] returned last.
-    fn on_response(&mut self, state: &mut ReconcileState<'_>, response: ReconcileResponse) -> Flow;
+    fn on_response(
+        &mut self,
+        inputs: &Inputs<'_>,
+        drafts: &mut Drafts<'_>,
+        outputs: &mut Outputs,
+        response: ReconcileResponse,
+    ) -> Flow;
 
     /// What that request is for.
     fn purpose(&self) -> Purpose<'_> {
         Purpose::Decision
     }
+
+    /// A manual run or a run of a backfill that waits for this phase to finish.
+    fn waiting_run(&self) -> Option<&RunId> {
+        None
+    }
 }
 
 /// With `?`, a phase passes a [`Stop`] on to the driver.
-pub(super) type Flow<T = ()> = Result<T, Stop>;
+pub(super) type Flow<T = ()> = ControlFlow<Stop, T>;
 
 pub(super) enum Next {
     Request(ReconcileRequest),
+    /// The driver makes this copy of the CronJob the `base`, and then advances the same phase again.
+    Rebase(NewBase),
     /// The phase has finished, and the next one begins.
-    Continue,
+    Finished(Handoff),
 }
 
-/// Why the phases do not go on in order. It is no error: a run that has started stops the deciding too.
+/// A copy of the CronJob that the API server has returned.
+pub(super) enum NewBase {
+    /// It may have changes of other clients, so the drafts are loaded from it.
+    Live(Arc<CronJobObject>),
+    /// It is the result of writing the drafts, which stay as they are.
+    Written(Arc<CronJobObject>),
+}
+
+/// What a phase has found out for the next one.
+pub(super) enum Handoff {
+    Nothing,
+    /// `base` is new enough. `live` is the CronJob from a GET, if that took one.
+    Recovered {
+        live: Option<Arc<CronJobObject>>,
+    },
+    /// The next run of each open run request (a manual run or a backfill) of `base`.
+    Requested(Vec<RunId>),
+}
+
+impl Handoff {
+    pub(super) fn live(self) -> Option<Arc<CronJobObject>> {
+        if let Self::Recovered { live } = self { live } else { None }
+    }
+
+    pub(super) fn runs(self) -> Vec<RunId> {
+        if let Self::Requested(runs) = self { runs } else { Vec::new() }
+    }
+}
+
+/// Why the phases do not go on in order. If the reason is an error, that is in the [`Outputs`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub(super) enum Stop {
     /// Decide nothing more. What has been decided is still assessed and written.
     Deciding,
+    /// The same, but the run history is not written.
+    DecidingAndHistory,
     /// Do nothing more, because the CronJob is gone or a later reconcile has to start over.
     Everything,
 }

@@ -1,112 +1,127 @@
 //! When each request of a reconcile is needed, its position among the creates, and when it is withdrawn.
 
-use super::backlog::{LASTING_OVERLOAD, shifted};
+use super::backlog::{LASTING_OVERLOAD, end_of_deletion_wait, is_far_behind, shifted, status_write_expiry};
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::observed::HORIZON;
 use super::phase::{Purpose, Starting};
-use super::{ReconcileState, TOLERATED_DELAY, observed};
+use super::status::StatusDraft;
 use crate::model::{Class, Needed, Role, WallTime};
 use crate::plan::RunId;
 use crate::reconcile::request::{Expiry, Priority, Protection};
 
-impl ReconcileState<'_> {
-    /// The priority of a request. `pending_run` is the scheduled time for which a Job may still be created.
-    pub(super) fn priority(&self, purpose: Purpose<'_>, pending_run: impl Fn() -> Option<WallTime>) -> Priority {
-        match purpose {
-            Purpose::Create(starting) => {
-                Priority { send_by: self.deadline_of_create(starting), ..self.for_start_of(starting) }
-            }
-            Purpose::DeleteReplaced(starting, _) => Priority { precedes_create: true, ..self.for_start_of(starting) },
-            Purpose::ReadReplaced(starting) | Purpose::ReadExisting(starting) => self.for_start_of(starting),
-            Purpose::Confirm(run) => self.for_start_of(Starting::new(run)),
-            // Until this is written, a crash or another controller could repeat the run.
-            Purpose::RecordLost => Priority::at_once(Class::First),
-            Purpose::WriteStatus if self.protection == Protection::RecordAtOnce && self.records_start() => {
-                Priority::at_once(Class::First)
-            }
-            Purpose::WriteStatus => {
-                let expiry = self.status_write_expiry().map(Expiry::At);
-                Priority { expiry, ..self.for_upkeep(self.is_beside_built_in()) }
-            }
-            Purpose::WriteHistory => self.for_history(),
-            Purpose::DeleteOld { is_last } => self.for_old_job(pending_run(), is_last),
-            Purpose::Refresh => Priority { expiry: Some(Expiry::NewVersion), ..self.before_decision(pending_run()) },
-            Purpose::Decision | Purpose::DeleteOverdue(_) => self.before_decision(pending_run()),
+/// What waits for a request, besides the phase that sends it.
+#[derive(Clone, Copy)]
+pub(super) struct Waiting<'r> {
+    /// The scheduled time for which a Job may still be created.
+    pub(super) scheduled_run: Option<WallTime>,
+    /// A manual run or a run of a backfill that may still start.
+    pub(super) requested_run: Option<&'r RunId>,
+    /// When the next reconcile has work, other than at the next scheduled time.
+    pub(super) requeue_at: Option<WallTime>,
+}
+
+pub(super) fn priority(
+    inputs: &Inputs<'_>,
+    drafts: &Drafts<'_>,
+    purpose: Purpose<'_>,
+    waiting: Waiting<'_>,
+) -> Priority {
+    match purpose {
+        Purpose::Create(starting) => {
+            Priority { send_by: deadline_of_create(inputs, drafts, starting), ..for_start_of(inputs, drafts, starting) }
         }
-    }
-
-    /// When it is too late to request the Job of a run. One that has just replaced a Job starts regardless.
-    pub(super) fn deadline_of_create(&self, starting: Starting<'_>) -> Option<WallTime> {
-        if starting.has_replaced { None } else { self.deadline_of(starting.run) }
-    }
-
-    pub(super) fn deadline_of(&self, run: &RunId) -> Option<WallTime> {
-        let RunId::Scheduled(at) = run else { return None };
-        self.pending_runs()?.deadline_of(*at)
-    }
-
-    /// The earliest deadline goes first. A run with a late deadline or none is treated as if it had one of
-    /// [`LASTING_OVERLOAD`], so that it is not overtaken for ever.
-    fn class_of(&self, run: &RunId) -> Class {
-        let due = if let RunId::Scheduled(at) = run { self.start_time(*at) } else { self.now };
-        let latest = shifted(due, LASTING_OVERLOAD);
-        Class::Start(self.deadline_of(run).map_or(latest, |deadline| deadline.min(latest)))
-    }
-
-    fn for_start_of(&self, starting: Starting<'_>) -> Priority {
-        let has_had_its_turn = self.keeps_place || starting.has_replaced;
-        let class = if has_had_its_turn { Class::First } else { self.class_of(starting.run) };
-        Priority { has_deadline: self.deadline_of(starting.run).is_some(), ..Priority::at_once(class) }
-    }
-
-    /// For a request without which the reconcile cannot decide. It is needed when the next run is.
-    fn before_decision(&self, pending_run: Option<WallTime>) -> Priority {
-        let due_run = pending_run.map(RunId::Scheduled);
-        if let Some(run) = due_run.as_ref().or(self.requested.first()) {
-            return self.for_start_of(Starting::new(run));
+        Purpose::DeleteReplaced(starting, _) => {
+            Priority { precedes_create: true, ..for_start_of(inputs, drafts, starting) }
         }
-        let next_run = self.first_due();
-        Priority { needed: Needed::before(next_run), class: next_run.map(Class::Start), ..Priority::default() }
-    }
-
-    /// For a write that can wait for the next run, unless one has already been put off. `relieves_built_in` means that
-    /// the built-in controller would otherwise send it, within the rate limit that its own CronJobs share.
-    fn for_upkeep(&self, relieves_built_in: bool) -> Priority {
-        let is_needed_now = relieves_built_in || self.memory.behind_since_s.is_some();
-        let needed = if is_needed_now { Needed::Now } else { Needed::before(self.first_due()) };
-        Priority { needed, ..Priority::default() }
-    }
-
-    fn for_old_job(&self, pending_run: Option<WallTime>, is_last: bool) -> Priority {
-        let Some(at) = pending_run else {
-            let expiry = self.first_due().map(|due| Expiry::At(self.not_at_once(due)));
-            return Priority { expiry, ..self.for_upkeep(self.is_beside_built_in() && is_last) };
-        };
-        let priority = Priority::at_once(self.class_of(&RunId::Scheduled(at)));
-        if self.is_far_behind() {
-            Priority { send_by: Some(self.end_of_deletion_wait(at)), ..priority }
-        } else {
-            Priority { expiry: Some(Expiry::At(self.not_at_once(self.time))), ..priority }
+        Purpose::ReadReplaced(starting) | Purpose::ReadExisting(starting) => for_start_of(inputs, drafts, starting),
+        Purpose::Confirm(run) => for_start_of(inputs, drafts, Starting::new(run)),
+        // Until this is written, a crash or another controller could repeat the run.
+        Purpose::RecordLost => Priority::at_once(Class::First),
+        Purpose::WriteStatus
+            if inputs.protection == Protection::RecordAtOnce && records_start(inputs, &drafts.status) =>
+        {
+            Priority::at_once(Class::First)
         }
-    }
-
-    /// No run ever waits for a write of the run history alone.
-    fn for_history(&self) -> Priority {
-        if self.role() != Role::Runs {
-            // The gate's prediction holds only for a short time.
-            let (send_by, expiry) = (self.not_at_once(self.time), Expiry::At(self.time + observed::HORIZON));
-            return Priority { send_by: Some(send_by), expiry: Some(expiry), ..self.for_upkeep(false) };
+        Purpose::WriteStatus => {
+            let expiry = status_write_expiry(inputs, drafts).map(Expiry::At);
+            Priority { expiry, ..for_upkeep(inputs, drafts, inputs.is_beside_built_in()) }
         }
-        let next_run = self.valid_pending_runs().and_then(|pending_runs| pending_runs.next_due());
-        let next_reconcile = next_run.into_iter().chain(self.requeue_at).min();
-        let expiry = Expiry::NextMessage(next_reconcile.map(|time| self.not_at_once(time)));
-        Priority { expiry: Some(expiry), ..self.for_upkeep(false) }
+        Purpose::WriteHistory => for_history(inputs, drafts, waiting.requeue_at),
+        Purpose::DeleteOld { is_last } => for_old_job(inputs, drafts, waiting.scheduled_run, is_last),
+        Purpose::Refresh => Priority { expiry: Some(Expiry::NewVersion), ..before_decision(inputs, drafts, waiting) },
+        Purpose::Decision | Purpose::DeleteOverdue(_) => before_decision(inputs, drafts, waiting),
     }
+}
 
-    fn records_start(&self) -> bool {
-        self.status.last_schedule_time() > self.base.status.last_schedule_time
-    }
+/// When it is too late to request the Job of a run. One that has just replaced a Job starts regardless.
+pub(super) fn deadline_of_create(inputs: &Inputs<'_>, drafts: &Drafts<'_>, starting: Starting<'_>) -> Option<WallTime> {
+    if starting.has_replaced { None } else { deadline_of(inputs, drafts, starting.run) }
+}
 
-    /// Postpones the end of a wait, if necessary, so that a request has time to succeed.
-    pub(super) fn not_at_once(&self, end: WallTime) -> WallTime {
-        end.max(shifted(self.time, TOLERATED_DELAY))
+pub(super) fn deadline_of(inputs: &Inputs<'_>, drafts: &Drafts<'_>, run: &RunId) -> Option<WallTime> {
+    let RunId::Scheduled(at) = run else { return None };
+    drafts.pending_runs(inputs)?.deadline_of(*at)
+}
+
+/// The earliest deadline goes first. A run with a late deadline or none is treated as if it had one of
+/// [`LASTING_OVERLOAD`], so that it is not overtaken for ever.
+fn class_of(inputs: &Inputs<'_>, drafts: &Drafts<'_>, run: &RunId) -> Class {
+    let due = if let RunId::Scheduled(at) = run { inputs.start_time(*at) } else { inputs.now };
+    let latest = shifted(due, LASTING_OVERLOAD);
+    Class::Start(deadline_of(inputs, drafts, run).map_or(latest, |deadline| deadline.min(latest)))
+}
+
+fn for_start_of(inputs: &Inputs<'_>, drafts: &Drafts<'_>, starting: Starting<'_>) -> Priority {
+    let has_had_its_turn = inputs.keeps_place || starting.has_replaced;
+    let class = if has_had_its_turn { Class::First } else { class_of(inputs, drafts, starting.run) };
+    Priority { has_deadline: deadline_of(inputs, drafts, starting.run).is_some(), ..Priority::at_once(class) }
+}
+
+/// For a request without which the reconcile cannot decide. It is needed when the next run is.
+fn before_decision(inputs: &Inputs<'_>, drafts: &Drafts<'_>, waiting: Waiting<'_>) -> Priority {
+    let due_run = waiting.scheduled_run.map(RunId::Scheduled);
+    if let Some(run) = due_run.as_ref().or(waiting.requested_run) {
+        return for_start_of(inputs, drafts, Starting::new(run));
     }
+    let next_run = drafts.first_due(inputs);
+    Priority { needed: Needed::before(next_run), class: next_run.map(Class::Start), ..Priority::default() }
+}
+
+/// For a write that can wait for the next run, unless one has already been put off. `relieves_built_in` means that
+/// the built-in controller would otherwise send it, within the rate limit that its own CronJobs share.
+fn for_upkeep(inputs: &Inputs<'_>, drafts: &Drafts<'_>, relieves_built_in: bool) -> Priority {
+    let is_needed_now = relieves_built_in || drafts.memory.behind_since_s.is_some();
+    let needed = if is_needed_now { Needed::Now } else { Needed::before(drafts.first_due(inputs)) };
+    Priority { needed, ..Priority::default() }
+}
+
+fn for_old_job(inputs: &Inputs<'_>, drafts: &Drafts<'_>, pending_run: Option<WallTime>, is_last: bool) -> Priority {
+    let Some(at) = pending_run else {
+        let expiry = drafts.first_due(inputs).map(|due| Expiry::At(inputs.not_at_once(due)));
+        return Priority { expiry, ..for_upkeep(inputs, drafts, inputs.is_beside_built_in() && is_last) };
+    };
+    let priority = Priority::at_once(class_of(inputs, drafts, &RunId::Scheduled(at)));
+    if is_far_behind(inputs, drafts.memory) {
+        Priority { send_by: Some(end_of_deletion_wait(inputs, drafts, at)), ..priority }
+    } else {
+        Priority { expiry: Some(Expiry::At(inputs.not_at_once(inputs.time))), ..priority }
+    }
+}
+
+/// No run ever waits for a write of the run history alone.
+fn for_history(inputs: &Inputs<'_>, drafts: &Drafts<'_>, requeue_at: Option<WallTime>) -> Priority {
+    if inputs.role(drafts.memory) != Role::Runs {
+        // The gate's prediction holds only for a short time.
+        let (send_by, expiry) = (inputs.not_at_once(inputs.time), Expiry::At(inputs.time + HORIZON));
+        return Priority { send_by: Some(send_by), expiry: Some(expiry), ..for_upkeep(inputs, drafts, false) };
+    }
+    let next_run = drafts.valid_pending_runs(inputs).and_then(|pending_runs| pending_runs.next_due());
+    let next_reconcile = next_run.into_iter().chain(requeue_at).min();
+    let expiry = Expiry::NextMessage(next_reconcile.map(|time| inputs.not_at_once(time)));
+    Priority { expiry: Some(expiry), ..for_upkeep(inputs, drafts, false) }
+}
+
+fn records_start(inputs: &Inputs<'_>, status: &StatusDraft) -> bool {
+    status.last_schedule_time() > inputs.base.status.last_schedule_time
 }

@@ -3,8 +3,12 @@
 
 use std::sync::Arc;
 
-use super::ReconcileState;
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::outcomes::observe;
+use super::outputs::Outputs;
 use super::phase::{Purpose, Starting, Stop};
+use super::priority::deadline_of_create;
 use crate::model::{Job, Reason, WallTime};
 use crate::plan::{Calendar, CronJobObject, RunId};
 use crate::reconcile::ledger::Observation;
@@ -18,67 +22,70 @@ pub(crate) struct Present {
     pub(crate) is_stopping: bool,
 }
 
-impl ReconcileState<'_> {
-    /// Whether the decision behind a request still stands.
-    pub(super) fn stands(&self, purpose: Purpose<'_>, present: &Present) -> bool {
-        let may_delete = || !present.is_stopping && self.asks_for_the_same(present);
-        match purpose {
-            Purpose::Create(starting) => self.may_still_start(starting, present),
-            Purpose::DeleteReplaced(starting, job) => {
-                self.may_still_start(starting, present) && !self.has_finished_since(job)
-            }
-            Purpose::DeleteOverdue(job) => may_delete() && !self.has_finished_since(job),
-            Purpose::DeleteOld { .. } => may_delete(),
-            _ => true,
+/// Whether the decision behind a request still stands.
+pub(super) fn stands(inputs: &Inputs<'_>, drafts: &Drafts<'_>, purpose: Purpose<'_>, present: &Present) -> bool {
+    let may_delete = || !present.is_stopping && asks_for_the_same(inputs, present);
+    match purpose {
+        Purpose::Create(starting) => may_still_start(inputs, drafts, starting, present),
+        Purpose::DeleteReplaced(starting, job) => {
+            may_still_start(inputs, drafts, starting, present) && !has_finished_since(inputs, job)
         }
+        Purpose::DeleteOverdue(job) => may_delete() && !has_finished_since(inputs, job),
+        Purpose::DeleteOld { .. } => may_delete(),
+        _ => true,
     }
+}
 
-    fn may_still_start(&self, starting: Starting<'_>, present: &Present) -> bool {
-        // A run that has replaced a Job is not left to the next leader, for which it may be too late.
-        if present.is_stopping && !starting.has_replaced {
-            return false;
+fn may_still_start(inputs: &Inputs<'_>, drafts: &Drafts<'_>, starting: Starting<'_>, present: &Present) -> bool {
+    // A run that has replaced a Job is not left to the next leader, for which it may be too late.
+    if present.is_stopping && !starting.has_replaced {
+        return false;
+    }
+    if !asks_for_the_same(inputs, present) || present.calendar.as_ref() != inputs.plan.calendar() {
+        return false;
+    }
+    let RunId::Scheduled(at) = starting.run else { return true };
+    let is_recorded = changed_cronjob(inputs, present).is_some_and(|new| new.status.last_schedule_time >= Some(*at));
+    let is_frozen = inputs.plan.pending_runs().is_ok_and(|pending_runs| pending_runs.is_frozen(present.time));
+    !is_recorded && !is_frozen && !is_too_late(inputs, drafts, starting, present.time)
+}
+
+fn is_too_late(inputs: &Inputs<'_>, drafts: &Drafts<'_>, starting: Starting<'_>, time: WallTime) -> bool {
+    deadline_of_create(inputs, drafts, starting).is_some_and(|deadline| deadline <= time)
+}
+
+/// Whether the CronJob exists, and differs from `base` at most in what does not affect a decision, such as its
+/// status and its run history.
+fn asks_for_the_same(inputs: &Inputs<'_>, present: &Present) -> bool {
+    let Some(new) = changed_cronjob(inputs, present) else { return present.cronjob.is_some() };
+    let old = &*inputs.base;
+    (&new.uid, new.deleting, &new.spec) == (&old.uid, old.deleting, &old.spec)
+        && (new.adoption, &new.policy, new.job_controller) == (old.adoption, &old.policy, old.job_controller)
+}
+
+/// The cached CronJob, if it has changed since this reconcile began. The old one may be older than `base`.
+fn changed_cronjob<'p>(inputs: &Inputs<'_>, present: &'p Present) -> Option<&'p CronJobObject> {
+    present.cronjob.as_deref().filter(|cronjob| cronjob.resource_version != inputs.cached.resource_version)
+}
+
+fn has_finished_since(inputs: &Inputs<'_>, job: &Job) -> bool {
+    job.finish.is_none() && inputs.cache.get(&job.key).is_some_and(|new| new.uid == job.uid && new.finish.is_some())
+}
+
+/// Ends the reconcile after the start of a run was withdrawn. The next one decides again, and does the writes.
+pub(super) fn decide_again(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    starting: Starting<'_>,
+) -> Stop {
+    match starting.run {
+        RunId::Scheduled(at) if is_too_late(inputs, drafts, starting, inputs.time) => {
+            observe(inputs, drafts, outputs, *at, Observation::Blocked(Reason::Backlog.into()));
         }
-        if !self.asks_for_the_same(present) || present.calendar.as_ref() != self.plan.calendar() {
-            return false;
-        }
-        let RunId::Scheduled(at) = starting.run else { return true };
-        let is_recorded = self.changed_cronjob(present).is_some_and(|new| new.status.last_schedule_time >= Some(*at));
-        let is_frozen = self.plan.pending_runs().is_ok_and(|pending_runs| pending_runs.is_frozen(present.time));
-        !is_recorded && !is_frozen && !self.is_too_late(starting, present.time)
+        _ => drafts.memory.keeps_place = true,
     }
-
-    fn is_too_late(&self, starting: Starting<'_>, time: WallTime) -> bool {
-        self.deadline_of_create(starting).is_some_and(|deadline| deadline <= time)
-    }
-
-    /// Whether the CronJob exists, and differs from `base` at most in what does not affect a decision, such as its
-    /// status and its run history.
-    fn asks_for_the_same(&self, present: &Present) -> bool {
-        let Some(new) = self.changed_cronjob(present) else { return present.cronjob.is_some() };
-        let old = &*self.base;
-        (&new.uid, new.deleting, &new.spec) == (&old.uid, old.deleting, &old.spec)
-            && (new.adoption, &new.policy, new.job_controller) == (old.adoption, &old.policy, old.job_controller)
-    }
-
-    /// The cached CronJob, if it has changed since this reconcile began. The old one may be older than `base`.
-    fn changed_cronjob<'p>(&self, present: &'p Present) -> Option<&'p CronJobObject> {
-        present.cronjob.as_deref().filter(|cronjob| cronjob.resource_version != self.cached.resource_version)
-    }
-
-    fn has_finished_since(&self, job: &Job) -> bool {
-        job.finish.is_none() && self.cache.get(&job.key).is_some_and(|new| new.uid == job.uid && new.finish.is_some())
-    }
-
-    /// Ends the reconcile after the start of a run was withdrawn. The next one decides again, and does the writes.
-    pub(super) fn decide_again(&mut self, starting: Starting<'_>) -> Stop {
-        match starting.run {
-            RunId::Scheduled(at) if self.is_too_late(starting, self.time) => {
-                self.observe(*at, Observation::Blocked(Reason::Backlog.into()));
-            }
-            _ => self.memory.keeps_place = true,
-        }
-        self.has_put_off = true;
-        self.requeue_by(Some(self.time));
-        Stop::Everything
-    }
+    outputs.has_put_off = true;
+    outputs.requeue_by(Some(inputs.time));
+    Stop::Everything
 }

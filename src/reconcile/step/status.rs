@@ -36,6 +36,10 @@ impl StatusDraft {
         &self.active
     }
 
+    pub(super) fn is_active(&self, uid: &Uid) -> bool {
+        self.active.holds(uid)
+    }
+
     pub(super) fn is_changed(&self) -> bool {
         self.changed
     }

@@ -1,0 +1,186 @@
+//! Compares the Jobs that a CronJob controls (its "children") with its status, and decides which run each belongs to.
+
+use std::ops::ControlFlow::{Break, Continue};
+use std::sync::Arc;
+
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::outcomes::{add_active, mark_started, observe_end, observe_gone};
+use super::outputs::Outputs;
+use super::phase::{Flow, Stop};
+use super::upkeep::{Task, emit_upkeep};
+use super::{cronjob_of, job_of};
+use crate::model::{EventType, Finish, Job, WallTime};
+use crate::plan::CronJobObject;
+use crate::reconcile::call::{Retry, StepError};
+use crate::reconcile::due::CLOCKS_DIFFER_BY;
+use crate::reconcile::memory::Memory;
+use crate::reconcile::request::ReconcileResponse;
+
+/// Compares one child with the status. A finished Job is recorded at once. For an unfinished Job that `active`
+/// lacks, the CronJob is read from the API server, once for all such Jobs (rule `strangers-read-once`).
+pub(super) fn check_child(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    job: &Arc<Job>,
+    finished: bool,
+    unknown: bool,
+    live: Option<&Arc<CronJobObject>>,
+) -> Option<Task> {
+    match job.finish {
+        Some(finish) if finished => on_job_finished(inputs, drafts, outputs, job, finish),
+        // The Job of a manual run or a backfill that this controller has deleted, and that its finalizer still holds.
+        None if job.deleting && job.scheduled_time.is_none() && !inputs.base.policy().requests.is_empty() => {}
+        None if unknown && !drafts.status.is_active(&job.uid) => match live {
+            Some(live) => return resolve_unlisted_child(inputs, drafts, outputs, job, live),
+            None if own_run(inputs, drafts.memory, job).is_none() && drafts.memory.writes.was_checked(&job.uid) => {}
+            None => return Some(Task::ReadCronJob(job.clone())),
+        },
+        _ => {}
+    }
+    None
+}
+
+/// Records a finished Job in the run history and in the status.
+pub(super) fn on_job_finished(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    job: &Job,
+    finish: Finish,
+) {
+    observe_end(inputs, drafts, outputs, job);
+    if drafts.status.is_active(&job.uid) {
+        drafts.status.drop_active(&job.uid);
+        let message = (inputs.profile.texts.saw_completed)(job, finish);
+        emit_upkeep(inputs, outputs, EventType::Normal, "SawCompletedJob", message);
+    }
+    let unrecorded = unrecorded_run(inputs, drafts.memory, job, drafts.status.last_schedule_time());
+    if let Some(at) = unrecorded.and_then(|_| own_run(inputs, drafts.memory, job)) {
+        mark_started(inputs, drafts, outputs, at);
+    }
+    if job.succeeded {
+        drafts.status.record_success(job.completion_time);
+    }
+}
+
+/// Handles the GET of the CronJob that was sent because `active` lacks an unfinished Job.
+pub(super) fn on_live_cronjob(
+    inputs: &Inputs<'_>,
+    memory: &mut Memory,
+    outputs: &mut Outputs,
+    response: ReconcileResponse,
+) -> Flow<Arc<CronJobObject>> {
+    let live = match cronjob_of(response) {
+        Ok(live) => live,
+        Err(failure) => {
+            if failure.is_not_found() {
+                memory.on_gone(&inputs.base, inputs.now);
+            }
+            return Break(outputs.fail(StepError::of(&failure)));
+        }
+    };
+    if live.uid != inputs.base.uid {
+        memory.on_gone(&inputs.base, inputs.now);
+        let text = format!("CronJob {} was deleted and created again; the cache shows the old one", live.key);
+        return Break(outputs.fail(StepError::new(text, Retry::Conflict)));
+    }
+    if live.adoption != inputs.base.adoption {
+        memory.on_live(&inputs.base, live, inputs.now);
+        outputs.outcome.error = Some(StepError::new("the CronJob was adopted or released", Retry::Conflict));
+        return Break(Stop::Everything);
+    }
+    Continue(live)
+}
+
+/// Handles an unfinished Job that `active` lacks. If the live CronJob lists it, the cached one was stale. Otherwise
+/// the Job is either a run of ours that the status has lost, or an unexpected Job, which gets a Warning.
+pub(super) fn resolve_unlisted_child(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    job: &Arc<Job>,
+    live: &Arc<CronJobObject>,
+) -> Option<Task> {
+    if live.status.active.iter().any(|reference| reference.uid == job.uid) {
+        return Some(Task::SwitchToLive(live.clone()));
+    }
+    if let Some(at) = own_run(inputs, drafts.memory, job) {
+        if drafts.memory.writes.was_checked(&job.uid) {
+            add_active(inputs, drafts, outputs, job, at);
+        } else {
+            return Some(Task::CheckUnlisted(job.clone()));
+        }
+    } else if drafts.memory.writes.on_checked(&job.uid) {
+        let (reason, message) = (inputs.profile.texts.unknown_job)(job);
+        emit_upkeep(inputs, outputs, EventType::Warning, reason, message);
+    }
+    None
+}
+
+/// Handles the GET of a run's Job that `active` lacks, and lists it again if it is still running. The GET is needed
+/// because the Job cache may be stale: a Job that has finished was rightly removed, and must not block other runs.
+pub(super) fn on_unlisted_run_read(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    job: &Arc<Job>,
+    response: ReconcileResponse,
+) -> Flow {
+    let Some(at) = own_run(inputs, drafts.memory, job) else { return Continue(()) };
+    let found = match job_of(response) {
+        Ok(found) => Some(found).filter(|found| found.uid == job.uid),
+        Err(failure) if failure.is_not_found() => None,
+        // The Job exists but cannot be decoded, so use the cached copy (rule `unreadable-job-stays`).
+        Err(failure) if failure.is_unreadable() => {
+            outputs.report_unreadable(failure);
+            Some(job.clone())
+        }
+        Err(failure) => return Break(outputs.fail(StepError::of(&failure))),
+    };
+    match found {
+        Some(run) => match run.finish {
+            Some(finish) => on_job_finished(inputs, drafts, outputs, &run, finish),
+            None => {
+                drafts.memory.writes.on_checked(&job.uid);
+                add_active(inputs, drafts, outputs, &run, at);
+            }
+        },
+        None => {
+            drafts.memory.writes.on_deleted(&job.uid);
+            if drafts.status.last_schedule_time() < Some(at) {
+                mark_started(inputs, drafts, outputs, at);
+                observe_gone(inputs, drafts, outputs, at);
+            }
+        }
+    }
+    Continue(())
+}
+
+/// The scheduled time of a Job that this controller may have created (rules `own-run-readopted` and
+/// `own-run-recorded`). A time further in the future than any clock skew explains is ignored, because recording it
+/// would suppress all runs until then. The exception is a run that this actor itself started while its clock was ahead.
+pub(super) fn own_run(inputs: &Inputs<'_>, memory: &Memory, job: &Job) -> Option<WallTime> {
+    let latest = memory.started().max(inputs.now.checked_add_signed(CLOCKS_DIFFER_BY));
+    run_of(inputs, memory, job).filter(|at| Some(*at) <= latest)
+}
+
+/// The scheduled time of a child, if it is a scheduled run. Its name must match that time, unless this actor has
+/// tried to start the run: a webhook may have renamed the Job.
+pub(super) fn run_of(inputs: &Inputs<'_>, memory: &Memory, job: &Job) -> Option<WallTime> {
+    let renamed = || job.scheduled_time.filter(|at| memory.runs.may_be_unrecorded(*at));
+    job.run_of(&inputs.base.key.name).or_else(renamed)
+}
+
+/// The scheduled time of a Job, if it is later than `last`, a value of `lastScheduleTime`. Unlike [`own_run`]
+/// this includes future times. The Job may come from a leader whose clock was ahead, and must then survive the
+/// history limits so that its name keeps the run from starting again.
+pub(super) fn unrecorded_run(
+    inputs: &Inputs<'_>,
+    memory: &Memory,
+    job: &Job,
+    last: Option<WallTime>,
+) -> Option<WallTime> {
+    job.scheduled_time.filter(|at| last < Some(*at)).and_then(|_| run_of(inputs, memory, job))
+}

@@ -1,0 +1,74 @@
+//! Handles the lookup of a scheduled run that may have a Job which the status does not record.
+
+use std::ops::ControlFlow::{Break, Continue};
+use std::sync::Arc;
+
+use super::children::on_job_finished;
+use super::drafts::Drafts;
+use super::inputs::Inputs;
+use super::job_of;
+use super::outcomes::{add_active, mark_started};
+use super::outputs::Outputs;
+use super::phase::Flow;
+use crate::model::{Job, Policy, WallTime};
+use crate::reconcile::call::StepError;
+use crate::reconcile::ledger::Observation;
+use crate::reconcile::memory::Memory;
+use crate::reconcile::request::ReconcileResponse;
+
+/// Handles the GET for a run that may have a Job, for example because its create request timed out or got a 5xx. No
+/// other run starts before that is known, or Forbid could overlook the Job. If the Job exists and is ours, it is
+/// recorded (rule `own-run-readopted`).
+pub(super) fn on_lookup(
+    inputs: &Inputs<'_>,
+    drafts: &mut Drafts<'_>,
+    outputs: &mut Outputs,
+    at: WallTime,
+    response: ReconcileResponse,
+) -> Flow {
+    match job_of(response) {
+        Ok(job) if inputs.is_child(&job) => recover_run(inputs, drafts, outputs, at, job),
+        Err(failure) if failure.is_unreadable() => {
+            outputs.report_unreadable(failure);
+            // The Job cannot be decoded, so it cannot be listed in `status.active`, where Forbid and Replace would
+            // see it.
+            if inputs.base.spec.policy != Policy::Allow {
+                return Break(outputs.stop_with_timer());
+            }
+            mark_started(inputs, drafts, outputs, at);
+        }
+        Err(failure) if !failure.is_not_found() => return Break(outputs.fail(StepError::of(&failure))),
+        Ok(_) | Err(_) => {
+            drafts.memory.runs.note(at, Observation::LookedUp);
+            return Continue(());
+        }
+    }
+    on_found(inputs, drafts.memory, at);
+    Continue(())
+}
+
+pub(super) fn on_found(inputs: &Inputs<'_>, memory: &mut Memory, at: WallTime) {
+    // Under `max-active` earlier runs may be active too, so their lookups remain.
+    let settles_all = inputs.base.policy().max_active.is_none();
+    memory.runs.note(at, if settles_all { Observation::Found } else { Observation::LookedUp });
+}
+
+/// Records a Job of this CronJob that the status lacks. It was found under the name for the scheduled time `at`.
+fn recover_run(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs, at: WallTime, job: Arc<Job>) {
+    // All scheduled times in one minute share a Job name, so take the exact time from the Job's annotation.
+    let at = job.run_of(&inputs.base.key.name).unwrap_or(at);
+    match job.finish {
+        None if !drafts.status.is_active(&job.uid) => {
+            add_active(inputs, drafts, outputs, &job, at);
+            drafts.memory.writes.on_created(job, inputs.now);
+        }
+        // It may be gone before the cache shows it.
+        Some(finish) => {
+            if drafts.status.last_schedule_time() < Some(at) {
+                mark_started(inputs, drafts, outputs, at);
+            }
+            on_job_finished(inputs, drafts, outputs, &job, finish);
+        }
+        None => {}
+    }
+}
