@@ -40,8 +40,7 @@ pub(super) fn queued(cronjob: &CronJobRecord, job: &JobObject, evidence: &Eviden
 
 /// Only the controller knows which Jobs it runs itself. A command relies on it to store any other Job as stuck.
 fn for_pod(cronjob: &CronJobRecord, job: &JobObject, evidence: &Evidence) -> Option<Queued> {
-    let is_unstarted = job.start_time.is_none() && job.state() == Some(JobState::NoPod);
-    if !is_unstarted || cronjob.flavor != Flavor::Kubernetes {
+    if !is_untouched_by_job_controller(job) || cronjob.flavor != Flavor::Kubernetes {
         return None;
     }
     let created = job.creation_time?;
@@ -54,6 +53,11 @@ fn for_pod(cronjob: &CronJobRecord, job: &JobObject, evidence: &Evidence) -> Opt
         _ => (moved?.checked_add_signed(STARTUP)?, FOR_POD),
     };
     Some(Queued { shown_from: created + QUEUE_SHOWN_AFTER, until, message })
+}
+
+/// Whether the stored Job shows no work of any Job controller. That does not tell which one it waits for, or why.
+fn is_untouched_by_job_controller(job: &JobObject) -> bool {
+    job.start_time.is_none() && job.state() == Some(JobState::NoPod)
 }
 
 fn for_node(job: &JobObject, evidence: &Evidence) -> Option<Queued> {

@@ -43,7 +43,7 @@ pub(crate) struct Context {
     /// When the Job controller queued the oldest of its unfinished reconciles for this CronJob's Jobs.
     pub(crate) backlog_since: Option<WallTime>,
     /// For `max-duration`: the Jobs whose first Pod had to wait in this controller's queue, and when that wait ended.
-    pub(crate) queued_until: Box<[(Uid, WallTime)]>,
+    pub(crate) first_pods_requested_at: Box<[(Uid, WallTime)]>,
     /// For a CronJob that has been released: a Job of ours that its status lacks.
     pub(crate) left_behind: Option<Arc<Job>>,
 }

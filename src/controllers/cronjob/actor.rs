@@ -82,7 +82,8 @@ impl CronJobs {
         let failover = self.failover.describe(&self.shared, &cronjob.uid, cache_is_current);
         let backlog_since = self.shared.backlogs.as_ref().and_then(|backlogs| backlogs.since(&cronjob.key));
         let may_be_released = creates && self.shared.role(cronjob) != Role::Runs;
-        let still_queued = backlog_since.map(|_| self.shared.clock.wall());
+        let now_if_backlogged = backlog_since.map(|_| self.shared.clock.wall());
+        let job_scope = self.shared.job_scope.as_ref();
         Context {
             edit,
             calendar,
@@ -97,7 +98,7 @@ impl CronJobs {
             ended_jobs: self.shared.jobs.ended(cronjob),
             backlog_since,
             left_behind: if may_be_released { self.shared.jobs.left_behind(cronjob) } else { None },
-            queued_until: self.shared.jobs.queued_until(cronjob, self.shared.job_scope.as_ref(), still_queued),
+            first_pods_requested_at: self.shared.jobs.first_pods_requested_at(cronjob, job_scope, now_if_backlogged),
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::cache::Cache;
 use crate::jobs::Mandate;
 use crate::jobs::names::condition;
-use crate::model::{CronJob, Deletion, History, Job, JobObject, ObjectKey, Uid, WallTime};
+use crate::model::{BatchJob, CronJob, Deletion, History, Job, JobObject, ObjectKey, Uid, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::JobCache;
 use crate::reconcile::unrecorded::scheduled_run;
@@ -49,23 +49,21 @@ impl Jobs {
         jobs.iter().filter(|job| job.deletion == Some(Deletion::PodsEnded)).map(|job| job.uid.clone()).collect()
     }
 
-    /// For a CronJob with `max-duration`: when the first Pod of each Job in `job_scope` was requested. `still_queued`
-    /// is the current time if the Job controller has work for this CronJob. The start time of a Job that has been
-    /// suspended tells nothing about that wait.
-    pub(super) fn queued_until(
+    /// For a CronJob with `max-duration`: when the first Pod of each Job in `job_scope` was requested.
+    /// `now_if_backlogged` is the current time if the Job controller has work for this CronJob.
+    pub(super) fn first_pods_requested_at(
         &self,
         cronjob: &CronJobObject,
         job_scope: Option<&Mandate>,
-        still_queued: Option<WallTime>,
+        now_if_backlogged: Option<WallTime>,
     ) -> Box<[(Uid, WallTime)]> {
         if cronjob.policy().max_duration.is_none() {
             return Box::default();
         }
         let mut ends = Vec::new();
         for job in self.store.children(&cronjob.uid).iter().filter_map(|job| job.batch.as_deref()) {
-            let was_suspended = job.spec.suspend || job.status.condition(condition::SUSPENDED).is_some();
-            if job_scope.is_some_and(|job_scope| job_scope.covers(job)) && !was_suspended {
-                ends.extend(job.status.start_time.or(still_queued).map(|end| (job.uid.clone(), end)));
+            if job_scope.is_some_and(|job_scope| start_time_shows_our_delay(job, job_scope)) {
+                ends.extend(job.status.start_time.or(now_if_backlogged).map(|end| (job.uid.clone(), end)));
             }
         }
         ends.into()
@@ -137,6 +135,13 @@ impl Jobs {
     pub(super) fn watched_since(&self) -> WallTime {
         *self.listed.lock()
     }
+}
+
+/// Whether the time until the `startTime` of `job` is spent in our Job controller. The start time of a Job that has
+/// been suspended tells nothing about that wait.
+fn start_time_shows_our_delay(job: &BatchJob, job_scope: &Mandate) -> bool {
+    let was_suspended = job.spec.suspend || job.status.condition(condition::SUSPENDED).is_some();
+    job_scope.covers(job) && !was_suspended
 }
 
 /// Whether the stored history of `owner` has a finished run for `job`.

@@ -155,7 +155,8 @@ impl Visit<'_> {
         if request.is_none() {
             let Some(scheduler) = scheduler_name(&job.spec.template.json) else { return wanted };
             let allowed = self.queue.change(|state, now| state.take_turn(self.key, &scheduler, wanted, now));
-            let unstarted_since = job.creation_time.filter(|_| allowed == 0 && job.status.uncounted.is_none());
+            let awaits_first_turn = allowed == 0 && job.status.uncounted.is_none();
+            let unstarted_since = job.creation_time.filter(|_| awaits_first_turn);
             *request = Some(Request { scheduler, wanted, allowed, created: 0, unstarted_since });
         }
         let Some(request) = &mut *request else { return wanted };

@@ -48,7 +48,7 @@ pub(super) struct Inputs<'a> {
     pub(super) protection: Protection,
     pub(super) ended_jobs: Box<[Uid]>,
     pub(super) backlog_since: Option<WallTime>,
-    pub(super) queued_until: Box<[(Uid, WallTime)]>,
+    pub(super) first_pods_requested_at: Box<[(Uid, WallTime)]>,
     pub(super) left_behind: Option<Arc<Job>>,
 }
 
@@ -75,7 +75,7 @@ impl<'a> Inputs<'a> {
             protection,
             ended_jobs,
             backlog_since,
-            queued_until,
+            first_pods_requested_at,
             left_behind,
         } = context;
         Self {
@@ -99,7 +99,7 @@ impl<'a> Inputs<'a> {
             protection,
             ended_jobs,
             backlog_since,
-            queued_until,
+            first_pods_requested_at,
             left_behind,
         }
     }

@@ -86,8 +86,8 @@ fn find_overdue(inputs: &Inputs<'_>, drafts: &Drafts<'_>, outputs: &mut Outputs)
         if is_stopping(inputs, &drafts.memory.runs.journal, job) {
             continue;
         }
-        let queued_until = inputs.queued_until.iter().find(|(uid, _)| *uid == job.uid).map(|(_, until)| *until);
-        let begin = job.creation_time.max(queued_until);
+        let requested_at = inputs.first_pods_requested_at.iter().find(|(uid, _)| *uid == job.uid).map(|(_, at)| *at);
+        let begin = job.creation_time.max(requested_at);
         // Timestamps are rounded down to a second.
         let end = begin.and_then(|begin| begin.checked_add_signed(limit + TimeDelta::seconds(1)));
         match end.map(|end| inputs.job_status_stale_until().map_or(end, |until| until.max(end))) {
