@@ -122,11 +122,8 @@ fn on_recovered(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, failover: &Failove
     let expired = expired.filter(|_| blocked.is_none_or(|blocked| blocked.cause.reason != Reason::Suspended));
     if let Some(at) = expired.filter(|_| inputs.now.signed_duration_since(failover.at) <= RECOVERED_WITHIN) {
         // A run that has replaced a Job may have been within its longer deadline.
-        let replacing = drafts
-            .history()
-            .scheduling
-            .replacing
-            .filter(|run| Some(*run) > skipped_through(inputs, &drafts.memory.runs.journal));
+        let skipped = skipped_through(inputs, &drafts.memory.runs.journal);
+        let replacing = drafts.history().scheduling.replacing.filter(|run| Some(*run) > skipped);
         let before_replacing = replacing.and_then(|run| run.checked_sub_signed(TimeDelta::minutes(1)));
         drafts.memory.runs.on_failover(earlier_of(at, before_replacing));
     }
@@ -147,13 +144,9 @@ fn possibly_started(inputs: &Inputs<'_>, drafts: &Drafts<'_>, until: WallTime) -
     let newest = |until| pending_runs_until(inputs, drafts, until)?.newest();
     let minute_before = |at: &WallTime| WallTime::from_timestamp(unix_minutes(*at).saturating_mul(60) - 1, 0);
     let recent = std::iter::successors(newest(until), |at| newest(minute_before(at)?)).take(RECENT_LOOKUPS);
-    recent
-        .chain(first)
-        .chain(
-            pending_runs_until(inputs, drafts, until)
-                .and_then(|pending_runs| pending_runs.oldest_to_catch_up(&mut Budget::full())),
-        )
-        .collect()
+    let pending_runs = pending_runs_until(inputs, drafts, until);
+    let oldest_owed = pending_runs.and_then(|pending_runs| pending_runs.oldest_to_catch_up(&mut Budget::full()));
+    recent.chain(first).chain(oldest_owed).collect()
 }
 
 fn first_unrecorded(inputs: &Inputs<'_>, drafts: &Drafts<'_>, until: WallTime) -> Option<WallTime> {
