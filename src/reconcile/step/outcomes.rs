@@ -64,7 +64,10 @@ pub(super) fn observe(
             }
         }
         Transition::Final(record) => {
-            let counted_before = matches!(&record, RunRecord::Skipped(runs) if report_skipped(inputs, drafts, outputs, runs, previous_skip));
+            let counted_before = match &record {
+                RunRecord::Skipped(runs) => report_skipped(inputs, drafts, outputs, runs, previous_skip),
+                RunRecord::Finished(_) => false,
+            };
             let failures_in_a_row = drafts.history().scheduling.consecutive_failures;
             outputs.notices.push(Notice::Final { record, counted_before, failures_in_a_row });
         }
