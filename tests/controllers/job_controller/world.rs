@@ -10,12 +10,13 @@ use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Exposition, Registry};
+use cronjob_controller::telemetry::Registry;
 use http::Method;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::controller::world::metric_of;
 use crate::fault_guard::FaultGuard;
 use crate::setup::default_setup;
 
@@ -170,11 +171,12 @@ impl World {
         self.running.as_ref().map(|running| (running.counter)()).unwrap_or_default()
     }
 
-    /// A metric of the controllers that run now or ran last, by its name and labels as in the text form; 0 where there is none.
+    /// A metric of the controllers that run now or ran last, by its name and labels as in the text form.
+    ///
+    /// # Panics
+    /// There is no such series.
     pub(crate) fn metric(&self, series: &str) -> f64 {
-        let text = self.registry.encode(Exposition::PrometheusText).unwrap();
-        let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
-        value.map_or(0.0, |value| value.parse().unwrap())
+        metric_of(&self.registry, series)
     }
 
     /// Sends one request as a user would; the body of the answer, or the Status it was refused with.

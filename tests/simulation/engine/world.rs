@@ -6,7 +6,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{Concurrency, Election};
-use cronjob_controller::controllers::{Counts, Manager, Options, RunOptions};
+use cronjob_controller::controllers::{Counts, Manager, Options, Registration, RunOptions};
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::service::SandboxService;
@@ -166,7 +166,7 @@ impl World {
             running.task.abort();
             let _killed = running.task.await;
             self.recorder.note(What::Ended { replica: number, process });
-            if let Some(line) = breaches(&running.registry) {
+            if let Some(line) = breaches(&running.registry, &self.setting.controllers) {
                 self.recorder.note(What::Breach(format!("r{number}.{process} {line}")));
             }
         }
@@ -265,13 +265,19 @@ impl World {
 }
 
 /// What the process itself counted as its mistakes.
-fn breaches(registry: &Registry) -> Option<String> {
+///
+/// # Panics
+/// One of the counters is missing. Only a CronJob controller has `cron_broken_invariants_total`.
+fn breaches(registry: &Registry, controllers: &[&Registration]) -> Option<String> {
     let text = registry.encode(Exposition::PrometheusText).unwrap();
-    let mut lines = text.lines().filter(|line| {
-        line.starts_with("cron_broken_invariants_total{")
-            || line.starts_with("engine_overlapping_steps_total{")
-            || line.contains("result=\"panicked\"")
-    });
+    let mut counters = vec!["engine_overlapping_steps_total{", "result=\"panicked\""];
+    if controllers.iter().any(|controller| controller.name.ends_with("-cronjob")) {
+        counters.push("cron_broken_invariants_total{");
+    }
+    for counter in &counters {
+        assert!(text.contains(counter), "no {counter} in\n{text}");
+    }
+    let mut lines = text.lines().filter(|line| counters.iter().any(|counter| line.contains(counter)));
     lines.find(|line| !line.ends_with(" 0")).map(str::to_owned)
 }
 

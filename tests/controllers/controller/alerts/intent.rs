@@ -44,7 +44,9 @@ async fn a_schedule_that_never_comes_is_a_way_to_run_by_hand() {
         scene.expect("08:05:00", "Healthy").await;
         scene.run_by_hand("first", "complete").await;
         scene.expect("08:06:00", "Healthy").await;
-        assert!(scene.world.metrics().lines().all(|line| !line.starts_with("cron_invalid{") || line.ends_with(" 0")));
+        let metrics = scene.world.metrics();
+        let invalid: Vec<&str> = metrics.lines().filter(|line| line.starts_with("cron_invalid{")).collect();
+        assert!(!invalid.is_empty() && invalid.iter().all(|line| line.ends_with(" 0")), "{invalid:?}");
         scene.expect_no_alarm();
         scene.end().await;
     }
