@@ -1,4 +1,5 @@
-//! Invariants 17 and 18: no notification is lost or false, although the receiver has faults of its own.
+//! Invariants `NoLostNotification` and `NoFalseNotification`: no notification is lost or false, although the receiver
+//! has faults of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -10,7 +11,7 @@ use cronjob_controller::sandbox::store::Change;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::engine::{Dice, Entry, MINUTE, Ms, Recorder, Violation, What};
+use crate::engine::{Dice, Entry, Invariant, MINUTE, Ms, Recorder, Violation, What};
 use crate::transport::{Reply, mock_transport};
 
 /// The receiver is down for the first minutes of each period.
@@ -167,11 +168,15 @@ pub(crate) fn judge(seed: u64, entries: &[Entry]) -> Vec<Violation> {
         sent.contains(id) || has_recovered || id.ends_with("/missed") && later.any(|it| it.ends_with("/missed"))
     };
     let lost = owed.into_iter().filter(|(id, _)| !is_covered(id) && !deleted.contains(id));
-    let lost =
-        lost.map(|(id, (at, about))| Violation { invariant: 17, at, about, what: format!("{id} was never delivered") });
+    let lost = lost.map(|(id, (at, about))| Violation {
+        invariant: Invariant::NoLostNotification,
+        at,
+        about,
+        what: format!("{id} was never delivered"),
+    });
     sent_failures.retain(|(_, run)| !failed_jobs.contains(run.split_once('/').unwrap().0));
     let invented = sent_failures.into_iter().map(|(at, run)| Violation {
-        invariant: 18,
+        invariant: Invariant::NoFalseNotification,
         at,
         about: run.to_owned(),
         what: "a failure was announced, but no Job of the CronJob failed or was deleted".to_owned(),

@@ -1,5 +1,5 @@
-//! Invariants 30 to 34: no alert is false or missing, `list` agrees with the receivers, chat is not flooded, and each run
-//! is counted once.
+//! The invariants of alerts: no alert is false or missing, `list` agrees with the receivers, chat is not flooded, and
+//! each run is counted once.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,9 @@ use cronjob_controller::sandbox::store::Change;
 
 use super::truth::{End, Facts, Job, Moment, TICK};
 use super::{Alerts, Cron, Habit, crons, receivers, upheavals};
-use crate::engine::{Changed, Entry, HOUR, MINUTE, Ms, Plan, SECOND, Subject, Tally, Times, Violation, What};
+use crate::engine::{
+    Changed, Entry, HOUR, Invariant, MINUTE, Ms, Plan, SECOND, Subject, Tally, Times, Violation, What,
+};
 
 /// How long a change may take to reach a receiver that is up, with a few of its requests failing.
 const DELIVERY: Ms = 100 * SECOND;
@@ -70,7 +72,12 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
                 rejections.entry(event.about.to_string()).or_default().push(entry.at);
             }
             What::Breach(what) => {
-                violations.push(Violation { invariant: 12, at: entry.at, about: String::new(), what: what.clone() });
+                violations.push(Violation {
+                    invariant: Invariant::NoInternalError,
+                    at: entry.at,
+                    about: String::new(),
+                    what: what.clone(),
+                });
             }
             _ => {}
         }
@@ -106,7 +113,7 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
         }
         let about = format!("{}/{}", episode.cron.named.namespace, episode.cron.named.name);
         let wrong = episode.judge(said.get(&*about).map_or(&[], Vec::as_slice));
-        violations.extend(wrong.map(|what| Violation { invariant: 35, at: to, about, what }));
+        violations.extend(wrong.map(|what| Violation { invariant: Invariant::Upheavals, at: to, about, what }));
     }
     violations.sort_by_key(|it| it.at);
     (violations, tally)
@@ -164,7 +171,7 @@ struct Judge<'a> {
 }
 
 /// The invariant, the time and what is wrong.
-type Finding = (u8, Ms, String);
+type Finding = (Invariant, Ms, String);
 
 impl Judge<'_> {
     fn between(&self, from: Ms, to: Ms) -> impl Iterator<Item = &Moment> {
@@ -214,7 +221,7 @@ impl Judge<'_> {
                 ("check", _) => moments.any(|it| it.may_alert),
                 _ => moments.any(|it| it.may_alert && !it.must_be_silent),
             };
-            (!is_true).then(|| (30, at, format!("{channel} was told {word}, which is false")))
+            (!is_true).then(|| (Invariant::NoFalseAlert, at, format!("{channel} was told {word}, which is false")))
         })
     }
 
@@ -239,7 +246,11 @@ impl Judge<'_> {
             // The CronJob can catch up and fall behind again while its runs still fail.
             let is_surplus = |before: &Ms| word == "recovered" || at + DELIVERY < before + HOUR;
             let before = before.filter(is_calm).filter(is_surplus)?;
-            Some((33, at, format!("chat was told {word} only {} s after the same", (at - before) / SECOND)))
+            Some((
+                Invariant::ChatNotFlooded,
+                at,
+                format!("chat was told {word} only {} s after the same", (at - before) / SECOND),
+            ))
         })
     }
 
@@ -260,7 +271,7 @@ impl Judge<'_> {
             let counted = [succeeded, failed].map(|count| count.parse::<u64>().unwrap());
             if (0..2).any(|index| !(least[index]..=most[index]).contains(&counted[index])) {
                 found.push((
-                    34,
+                    Invariant::DailyCounts,
                     at,
                     format!("the successes and failures are {counted:?}, not from {least:?} to {most:?}"),
                 ));
@@ -284,31 +295,43 @@ impl Judge<'_> {
             };
             let is_unhealthy = UNHEALTHY.contains(&health);
             let chat_is_open = self.last("chat", at).is_some_and(|(_, word)| word != "recovered");
-            expect(32, soon(&|at| self.alerts(at) == is_unhealthy), "Alertmanager disagrees");
+            expect(Invariant::ListAgrees, soon(&|at| self.alerts(at) == is_unhealthy), "Alertmanager disagrees");
             if always(|it| it.must_be_silent) {
-                expect(30, health == "Suspended" && !self.alerts(at), "a suspended CronJob is not silent");
+                expect(
+                    Invariant::NoFalseAlert,
+                    health == "Suspended" && !self.alerts(at),
+                    "a suspended CronJob is not silent",
+                );
                 let is_recent = |(ping, _): (Ms, &str)| ping + self.cron.period + DELIVERY > at;
                 let long_ago = at.saturating_sub(3 * self.cron.period);
                 let is_due = self.between(long_ago, at).all(|it| it.is_suspended && !it.may_alert)
                     && self.faults.first_within(long_ago, at).is_none();
-                expect(30, !is_due || self.last("check", at).is_none_or(is_recent), "its check is not kept up");
+                expect(
+                    Invariant::NoFalseAlert,
+                    !is_due || self.last("check", at).is_none_or(is_recent),
+                    "its check is not kept up",
+                );
             } else if health != "Unknown" && (health != "Suspended" || self.cron.habit == Habit::IsTemplate) {
-                expect(32, soon(&|at| self.is_down(at) == is_unhealthy), "Healthchecks disagrees");
+                expect(Invariant::ListAgrees, soon(&|at| self.is_down(at) == is_unhealthy), "Healthchecks disagrees");
             }
             if always(|it| it.must_alert() && !it.may_be_silent) {
                 (tally.due, tally.done) = (tally.due + 1, tally.done + 1);
-                expect(31, is_unhealthy && self.alerts(at), "no alert fires for a problem");
-                expect(31, self.is_down(at), "the check is up during a problem");
-                expect(31, chat_is_open, "chat does not know of a problem");
+                expect(Invariant::NoMissingAlert, is_unhealthy && self.alerts(at), "no alert fires for a problem");
+                expect(Invariant::NoMissingAlert, self.is_down(at), "the check is up during a problem");
+                expect(Invariant::NoMissingAlert, chat_is_open, "chat does not know of a problem");
             } else if always(|it| !it.may_alert && !it.is_suspended) {
                 tally.due += 1;
-                expect(30, !is_unhealthy && !self.alerts(at), "an alert fires without a problem");
-                expect(30, !self.is_down(at), "the check is down without a problem");
+                expect(Invariant::NoFalseAlert, !is_unhealthy && !self.alerts(at), "an alert fires without a problem");
+                expect(Invariant::NoFalseAlert, !self.is_down(at), "the check is down without a problem");
                 let is_closed = !chat_is_open || self.may_have_forgotten_chat(at);
-                expect(31, is_closed, "chat does not know that a problem has ended");
+                expect(Invariant::NoMissingAlert, is_closed, "chat does not know that a problem has ended");
             }
             if always(|it| it.must_be_behind && !it.may_be_silent) {
-                expect(31, health == "Behind" && self.fires("CronJobBehind", at), "CronJobBehind does not fire");
+                expect(
+                    Invariant::NoMissingAlert,
+                    health == "Behind" && self.fires("CronJobBehind", at),
+                    "CronJobBehind does not fire",
+                );
             }
         }
         found

@@ -1,5 +1,5 @@
-//! Short-lived CronJobs that a user replaces, creates again, or takes the label from, and invariant 35, which judges
-//! them. Each lives for one [`Episode`], and is judged only if no fault comes near it.
+//! Short-lived CronJobs that a user replaces, creates again, or takes the label from, and invariant `Upheavals`, which
+//! judges them. Each lives for one [`Episode`], and is judged only if no fault comes near it.
 
 use http::Method;
 use serde_json::{Value, json};

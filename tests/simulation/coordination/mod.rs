@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 
 use crate::CronJobs;
 use crate::deeds::{Api, Deed, Named};
-use crate::engine::{Action, Dice, Entry, HOUR, MINUTE, Ms, Plan, Setting, Subject, Tally, Violation, World, seeds};
+use crate::engine::{
+    Action, Dice, Entry, HOUR, Invariant, MINUTE, Ms, Plan, Setting, Subject, Tally, Violation, World, seeds,
+};
 use crate::manifests::manifest;
 use crate::people::CronSpec;
 
@@ -163,9 +165,11 @@ fn no_pool_exceeds_its_limit_no_run_precedes_its_upstream_and_no_waiter_starves(
 #[test]
 #[ignore = "slow"]
 fn the_oracle_notices_a_controller_that_follows_other_annotations() {
-    for (key, value, invariant) in
-        [("pool", json!("db=9"), 20), ("after", Value::Null, 21), ("pool", json!("db=1"), 22)]
-    {
+    for (key, value, invariant) in [
+        ("pool", json!("db=9"), Invariant::PoolLimit),
+        ("after", Value::Null, Invariant::UpstreamFirst),
+        ("pool", json!("db=1"), Invariant::NoStarvation),
+    ] {
         let plan = Plan::<Coordinated>::draw(0, 2);
         let mut plan = plan.without(&Vec::from_iter(0..plan.troubles.len()));
         for (_, action) in &mut plan.actions {

@@ -1,4 +1,5 @@
-//! Invariants 20 to 22. It reads only the Jobs and `spec.suspend`, and nothing that the controller records.
+//! The invariants of pools and chains. It reads only the Jobs and `spec.suspend`, and nothing that the controller
+//! records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,11 +8,10 @@ use cronjob_controller::sandbox::store::Change;
 use serde_json::Value;
 
 use super::{Coordinated, Cron, NAMESPACE, crons};
-use crate::engine::{Changed, Entry, MINUTE, Ms, Plan, SECOND, Subject, Tally, Times, Violation, Wall, What};
+use crate::engine::{
+    Changed, Entry, Invariant, MINUTE, Ms, Plan, SECOND, Subject, Tally, Times, Violation, Wall, What,
+};
 
-const LIMIT: u8 = 20;
-const ORDER: u8 = 21;
-const PROGRESS: u8 = 22;
 /// After a fault, a create of unknown result may keep its slot for this long.
 const UNSEEN_FOR: Ms = MINUTE + 5 * SECOND;
 
@@ -59,8 +59,8 @@ pub(super) fn judge(plan: &Plan<Coordinated>, entries: &[Entry]) -> (Vec<Violati
         match &entry.what {
             What::Changed(changed) if changed.object.namespace() == NAMESPACE => oracle.on_changed(entry.at, changed),
             What::Served { .. } => oracle.tally.requests += 1,
-            What::Breach(text) => oracle.blame(12, entry.at, 0, text.clone()),
-            What::Leftovers(text) => oracle.blame(11, entry.at, 0, text.clone()),
+            What::Breach(text) => oracle.blame(Invariant::NoInternalError, entry.at, 0, text.clone()),
+            What::Leftovers(text) => oracle.blame(Invariant::NoLeftovers, entry.at, 0, text.clone()),
             _ => {}
         }
         if !oracle.violations.is_empty() {
@@ -75,7 +75,7 @@ fn time(value: &Value) -> Option<Wall> {
 }
 
 impl Oracle<'_> {
-    fn blame(&mut self, invariant: u8, at: Ms, index: usize, what: String) {
+    fn blame(&mut self, invariant: Invariant, at: Ms, index: usize, what: String) {
         let named = &self.all[index].cron.named;
         let about = format!("{NAMESPACE}/{} ({:?})", named.name, named.api);
         self.violations.push(Violation { invariant, at, about, what });
@@ -118,14 +118,15 @@ impl Oracle<'_> {
         let has_slot =
             |index: usize| self.all[index].cron.pool.is_none_or(|(_, limit)| self.holders(index).len() < limit);
         if let Some(index) = (0..self.all.len()).find(|index| self.is_ready(*index, now) && has_slot(*index)) {
-            self.blame(PROGRESS, at, index, "its run waits for nothing".to_owned());
+            self.blame(Invariant::NoStarvation, at, index, "its run waits for nothing".to_owned());
         }
     }
 
     fn check_order(&mut self, now: Ms) {
         for index in 0..self.all.len() {
             if let Some((at, name)) = self.all[index].passed_over.take_if(|(at, _)| *at < now) {
-                self.blame(PROGRESS, at, index, format!("{name} is the second run of its CronJob to overtake it"));
+                let what = format!("{name} is the second run of its CronJob to overtake it");
+                self.blame(Invariant::NoStarvation, at, index, what);
             }
         }
     }
@@ -181,12 +182,12 @@ impl Oracle<'_> {
         self.tally.due += 1;
         self.tally.done += u64::from(run.is_some_and(|run| self.times.slowest_wall(at) > run + 1000));
         if let Some(upstream) = run.and_then(|run| self.unmet_upstream(index, run)) {
-            self.blame(ORDER, at, index, format!("{name} started before {upstream} had succeeded"));
+            self.blame(Invariant::UpstreamFirst, at, index, format!("{name} started before {upstream} had succeeded"));
         }
         let holders = self.holders(index);
         let counted = holders.iter().filter(|(_, is_exception)| !**is_exception).count();
         if let Some((pool, _)) = pool.filter(|(_, limit)| counted > *limit) {
-            self.blame(LIMIT, at, index, format!("pool {pool} has {holders:?}"));
+            self.blame(Invariant::PoolLimit, at, index, format!("pool {pool} has {holders:?}"));
         }
         // A member that has had its turn goes to the end of the queue.
         let Some(now) = self.calm_wall(at).filter(|_| !inherits) else { return };

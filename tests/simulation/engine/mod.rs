@@ -7,6 +7,7 @@
 mod dice;
 mod drive;
 mod history;
+mod invariant;
 mod line;
 mod pace;
 mod plan;
@@ -30,6 +31,7 @@ use serde_json::Value;
 
 pub(crate) use self::dice::Dice;
 pub(crate) use self::history::{Asked, Changed, Entry, Recorder, Said, What, text_of};
+pub(crate) use self::invariant::Invariant;
 pub(crate) use self::pace::Pace;
 pub(crate) use self::plan::{Action, HOUR, MINUTE, Ms, Plan, SECOND, ms};
 pub(crate) use self::times::{Times, Wall};
@@ -99,8 +101,7 @@ pub(crate) struct Setting {
 /// Something that must not be.
 #[derive(Clone, Debug)]
 pub(crate) struct Violation {
-    /// Its number in docs/development/simulation.md.
-    pub(crate) invariant: u8,
+    pub(crate) invariant: Invariant,
     pub(crate) at: Ms,
     /// Namespace and name, or what else it is about.
     pub(crate) about: String,

@@ -98,7 +98,7 @@ fn hash(text: &str) -> u64 {
 fn report(seed: u64, violations: &[Violation]) -> String {
     let mut text = format!("seed {seed}:\n");
     for Violation { invariant, at, about, what } in violations.iter().take(SHOWN) {
-        text += &format!("  invariant {invariant} at {at} ms, {about}: {what}\n");
+        text += &format!("  invariant {invariant:?} at {at} ms, {about}: {what}\n");
     }
     match violations.len().saturating_sub(SHOWN) {
         0 => text,

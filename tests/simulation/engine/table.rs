@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::drive::Record;
 use super::plan::{HOUR, Plan};
-use super::{Subject, Tally, Violation};
+use super::{Invariant, Subject, Tally, Violation};
 
 pub(crate) struct Table {
     kind: &'static str,
@@ -20,7 +20,7 @@ pub(crate) struct Table {
     sum: Tally,
     /// Those that could act, by kind.
     troubles: BTreeMap<&'static str, u64>,
-    violations: BTreeMap<u8, u64>,
+    violations: BTreeMap<Invariant, u64>,
 }
 
 impl Table {

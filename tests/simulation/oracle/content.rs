@@ -8,7 +8,7 @@ use super::Oracle;
 use super::facts::{Version, text};
 use super::scene::Key;
 use crate::deeds::Api;
-use crate::engine::{Asked, Ms};
+use crate::engine::{Asked, Invariant, Ms};
 
 impl Oracle {
     /// A request about a CronJob or one of its Jobs was answered.
@@ -30,7 +30,7 @@ impl Oracle {
         }
     }
 
-    /// Invariant 13.
+    /// Invariant `JobContent`.
     fn judge_content(&mut self, at: Ms, key: &Key, request: &Asked) {
         let Ok(body) = serde_json::from_slice::<Value>(&request.body) else { return };
         let owner = body["metadata"]["ownerReferences"][0]["uid"].as_str().unwrap_or_default();
@@ -38,7 +38,7 @@ impl Oracle {
         let window = self.scene.times.window(at);
         if let Some(wrong) = newest_difference(key, cron.versions.since(window).rev(), &body) {
             let job = (key.0, key.1.clone(), request.name.clone());
-            self.blame(13, at, &job, wrong);
+            self.blame(Invariant::JobContent, at, &job, wrong);
         }
     }
 }

@@ -7,7 +7,7 @@ use super::facts::{Version, Wall, newest, text};
 use super::outcomes::Fates;
 use super::owed::CONDITIONS;
 use super::scene::{Cron, Key};
-use crate::engine::{Changed, Ms, Versions};
+use crate::engine::{Changed, Invariant, Ms, Versions};
 
 impl Oracle {
     pub(super) fn on_cron(&mut self, at: Ms, key: Key, changed: &Changed, gone: bool) {
@@ -90,14 +90,14 @@ impl Oracle {
         ];
         for (name, old, new) in times {
             if new < old {
-                self.blame(6, at, key, format!("{name} went back from {old:?} to {new:?}"));
+                self.blame(Invariant::CronJobStatus, at, key, format!("{name} went back from {old:?} to {new:?}"));
             }
         }
         if !by_replica {
             return;
         }
         if !version.has_spec_of(before) {
-            self.blame(8, at, key, "a replica changed the spec".to_owned());
+            self.blame(Invariant::OnlyOwnJobs, at, key, "a replica changed the spec".to_owned());
         }
         let Some(cron) = self.scene.crons.get(&version.uid) else { return };
         let moved = |old: Option<Wall>, new: Option<Wall>| new.filter(|_| new != old);
@@ -114,13 +114,16 @@ impl Oracle {
         let mut listed = version.active.iter().filter(|uid| !before.active.contains(uid));
         let ghost = listed.find(was_over).cloned();
         if let Some(job) = ghost {
-            self.blame(6, at, key, format!("status.active lists {job} anew, which was over before its leader came"));
+            let what = format!("status.active lists {job} anew, which was over before its leader came");
+            self.blame(Invariant::CronJobStatus, at, key, what);
         }
         if let Some(run) = run {
-            self.blame(6, at, key, format!("lastScheduleTime is {}, an instant that never had a Job", text(run)));
+            let what = format!("lastScheduleTime is {}, an instant that never had a Job", text(run));
+            self.blame(Invariant::CronJobStatus, at, key, what);
         }
         if let Some(time) = success {
-            self.blame(6, at, key, format!("lastSuccessfulTime is {}, when no Job of its own succeeded", text(time)));
+            let what = format!("lastSuccessfulTime is {}, when no Job of its own succeeded", text(time));
+            self.blame(Invariant::CronJobStatus, at, key, what);
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::Oracle;
 use super::facts::{End, Job, Policy, Version, Wall, is_due, text};
 use super::scene::{Cron, Key, Left, Started};
-use crate::engine::{Changed, Ms};
+use crate::engine::{Changed, Invariant, Ms};
 
 impl Oracle {
     pub(super) fn on_job(&mut self, at: Ms, key: Key, changed: &Changed, gone: bool) {
@@ -32,7 +32,7 @@ impl Oracle {
             // The replica stops the Pods of a deleted Job that its finalizer keeps.
             (Some(before), Some(_))
                 if before.is_held && before.deleting && !before.is_foreground && job.is_foreground => {}
-            (Some(_), Some(_)) => self.blame(8, at, &key, "a replica changed a Job".to_owned()),
+            (Some(_), Some(_)) => self.blame(Invariant::OnlyOwnJobs, at, &key, "a replica changed a Job".to_owned()),
             (Some(before), None) if gone => self.on_left(at, &key, &before),
             (_, None) => {}
         }
@@ -71,19 +71,20 @@ impl Oracle {
     /// A replica created a Job.
     fn on_start(&mut self, at: Ms, key: &Key, job: &Job, replica: usize) {
         let Some(uid) = job.owner.clone() else {
-            return self.blame(8, at, key, "a replica created a Job without an owner".to_owned());
+            return self.blame(Invariant::OnlyOwnJobs, at, key, "a replica created a Job without an owner".to_owned());
         };
         let Some(due) = job.run else {
-            return self.blame(1, at, key, "a replica created a Job without the name of its run".to_owned());
+            let what = "a replica created a Job without the name of its run".to_owned();
+            return self.blame(Invariant::AtMostOneJob, at, key, what);
         };
         let (window, term) = (self.scene.times.window(at), self.scene.times.term);
         let Some(cron) = self.scene.crons.get(&uid) else {
-            return self.blame(8, at, key, "a replica created a Job for nobody".to_owned());
+            return self.blame(Invariant::OnlyOwnJobs, at, key, "a replica created a Job for nobody".to_owned());
         };
-        let mut wrongs: Vec<(u8, String)> = Vec::new();
+        let mut wrongs: Vec<(Invariant, String)> = Vec::new();
         let text = text(due);
         if cron.gone.is_some_and(|gone| gone < window) {
-            wrongs.push((3, "its CronJob is gone".to_owned()));
+            wrongs.push((Invariant::OnlyDueRuns, "its CronJob is gone".to_owned()));
         }
         // The Job before had this name, so it is gone. Nobody can know of it once the term of whoever made it is over, nor if it came
         // without an answer and went while no watch may have shown it. That excuses only a Job that a user deleted: one with a TTL is held.
@@ -91,10 +92,13 @@ impl Oracle {
         let is_forgotten = |first: &Started| !job.has_ttl && (first.term != term || !first.answered && unseen(first));
         let first = cron.run_in(due / 60_000).and_then(|first| cron.started.get(&first));
         if let Some(first) = first.filter(|first| !is_forgotten(first)) {
-            wrongs.push((1, format!("the run of {text} was started before, by r{}: {}", first.by, first.job)));
+            wrongs.push((
+                Invariant::AtMostOneJob,
+                format!("the run of {text} was started before, by r{}: {}", first.by, first.job),
+            ));
         }
         if cron.version().last_schedule >= Some(due) {
-            wrongs.push((1, format!("the run of {text} is in lastScheduleTime already")));
+            wrongs.push((Invariant::AtMostOneJob, format!("the run of {text} is in lastScheduleTime already")));
         }
         self.check_due(at, cron, due, &text, &mut wrongs);
         self.check_policy(at, cron, job, &mut wrongs);
@@ -107,13 +111,13 @@ impl Oracle {
         }
     }
 
-    /// Invariant 3.
-    fn check_due(&self, at: Ms, cron: &Cron, due: Wall, text: &str, wrongs: &mut Vec<(u8, String)>) {
+    /// Invariant `OnlyDueRuns`.
+    fn check_due(&self, at: Ms, cron: &Cron, due: Wall, text: &str, wrongs: &mut Vec<(Invariant, String)>) {
         let scene = &self.scene;
         // A step reads the time once, at its begin, and may take long while answers are slow.
         let (latest, earliest) = (scene.times.latest_wall(at), scene.times.earliest_wall(at));
         if due > latest {
-            wrongs.push((3, format!("the run of {text} is not due yet on any clock")));
+            wrongs.push((Invariant::OnlyDueRuns, format!("the run of {text} is not due yet on any clock")));
         }
         let started = cron.started.keys().rev().take(5).copied();
         let fits = |version: &Version| {
@@ -127,17 +131,17 @@ impl Oracle {
         };
         let window = scene.times.window(at);
         if !cron.versions.since(window).any(fits) {
-            wrongs.push((3, format!("the run of {text} is not due")));
+            wrongs.push((Invariant::OnlyDueRuns, format!("the run of {text} is not due")));
         }
         // Who acts in the moment of the edit may not have seen it.
         let calm_since_edit = cron.calm_edit.filter(|(edit, _)| (scene.times.calm_from..at).contains(edit));
         if calm_since_edit.is_some_and(|(_, floor)| due <= floor) && cron.kept != Some(due) {
-            wrongs.push((3, format!("the run of {text} lies before the edit of the schedule")));
+            wrongs.push((Invariant::OnlyDueRuns, format!("the run of {text} lies before the edit of the schedule")));
         }
     }
 
-    /// Invariants 4 and 5.
-    fn check_policy(&self, at: Ms, cron: &Cron, job: &Job, wrongs: &mut Vec<(u8, String)>) {
+    /// Invariants `Forbid` and `Replace`.
+    fn check_policy(&self, at: Ms, cron: &Cron, job: &Job, wrongs: &mut Vec<(Invariant, String)>) {
         let window = self.scene.times.window(at);
         let always = |policy: Policy| cron.versions.since(window).all(|version| version.policy == policy);
         let others = self.scene.unfinished(cron).filter(|(_, other)| other.uid != job.uid);
@@ -146,10 +150,10 @@ impl Oracle {
             return;
         }
         if always(Policy::Forbid) {
-            wrongs.push((4, format!("Forbid, and unfinished already: {others:?}")));
+            wrongs.push((Invariant::Forbid, format!("Forbid, and unfinished already: {others:?}")));
         }
         if always(Policy::Replace) {
-            wrongs.push((5, format!("Replace, and not replaced: {others:?}")));
+            wrongs.push((Invariant::Replace, format!("Replace, and not replaced: {others:?}")));
         }
     }
 }

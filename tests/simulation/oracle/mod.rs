@@ -29,7 +29,7 @@ use self::scene::{Cron, Key, Scene};
 use self::speech::Speech;
 use crate::CronJobs;
 use crate::deeds::{Api, HERD};
-use crate::engine::{Asked, Changed, Entry, MINUTE, Ms, Pace, Plan, SECOND, Tally, Violation, What};
+use crate::engine::{Asked, Changed, Entry, Invariant, MINUTE, Ms, Pace, Plan, SECOND, Tally, Violation, What};
 
 /// Requests about one CronJob within a minute, at most, and so many more for each of its Jobs that started in it.
 const REQUESTS_A_MINUTE: u64 = 100;
@@ -91,9 +91,13 @@ pub(crate) fn judge(plan: &Plan<CronJobs>, entries: &[Entry]) -> (Vec<Violation>
 }
 
 impl Oracle {
-    fn blame(&mut self, invariant: u8, at: Ms, about: &Key, what: String) {
+    fn blame(&mut self, invariant: Invariant, at: Ms, about: &Key, what: String) {
         let about = format!("{}/{} ({:?})", about.1, about.2, about.0);
         self.violations.push(Violation { invariant, at, about, what });
+    }
+
+    fn blame_memory(&mut self, invariant: Invariant, at: Ms, what: &str) {
+        self.violations.push(Violation { invariant, at, about: "memory".to_owned(), what: what.to_owned() });
     }
 
     /// In marked mode, only the CronJobs with policies have the marks.
@@ -104,7 +108,8 @@ impl Oracle {
             && ["cronjobs", "jobs"].contains(&resource.plural)
         {
             let key = (api_of(resource), namespace.clone(), name.clone());
-            self.blame(16, entry.at, &key, format!("{verb:?} of {} without the marks", resource.plural));
+            let what = format!("{verb:?} of {} without the marks", resource.plural);
+            self.blame(Invariant::OnlyAdopted, entry.at, &key, what);
         }
     }
 
@@ -138,15 +143,8 @@ impl Oracle {
                     self.wakes.insert((*until, uid.clone()));
                 }
             }
-            What::Breach(text) | What::Leftovers(text) => {
-                let own = matches!(entry.what, What::Breach(_));
-                self.violations.push(Violation {
-                    invariant: if own { 12 } else { 11 },
-                    at,
-                    about: "memory".to_owned(),
-                    what: text.clone(),
-                });
-            }
+            What::Breach(text) => self.blame_memory(Invariant::NoInternalError, at, text),
+            What::Leftovers(text) => self.blame_memory(Invariant::NoLeftovers, at, text),
             What::Note(note) if note == "empty" => {
                 self.scene.crons.keys().cloned().collect::<Vec<_>>().iter().for_each(|uid| self.judge_history(at, uid));
             }
@@ -215,7 +213,7 @@ impl Oracle {
         if at >= until && self.blamed_idle != Some(from) {
             self.blamed_idle = Some(from);
             let key = self.scene.crons[uid].key.clone();
-            self.blame(2, at, &key, format!("nobody leads, since {from} ms"));
+            self.blame(Invariant::LeaderStartsRuns, at, &key, format!("nobody leads, since {from} ms"));
         }
     }
 
@@ -226,7 +224,8 @@ impl Oracle {
         let gone = changed.change == Change::Deleted;
         let is_work = !matches!(changed.resource.plural, "events" | "leases");
         if let Some(replica) = changed.by.filter(|replica| is_work && self.scene.times.is_usurper(*replica)) {
-            self.blame(2, at, &key(), format!("r{replica} writes, and the Lease is not its own"));
+            let what = format!("r{replica} writes, and the Lease is not its own");
+            self.blame(Invariant::LeaderStartsRuns, at, &key(), what);
         }
         match changed.resource.plural {
             "cronjobs" => self.on_cron(at, key(), changed, gone),
@@ -269,7 +268,7 @@ impl Oracle {
         let count = self.requests.add(at, replica, key.clone(), is_final);
         self.tally.busiest = self.tally.busiest.max(count);
         if count == REQUESTS_A_MINUTE {
-            self.blame(10, at, &key, format!("{count} requests within a minute"));
+            self.blame(Invariant::RequestRate, at, &key, format!("{count} requests within a minute"));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Invariant 14: the stored run history agrees with what happened.
+//! Invariant `RunHistory`: the stored run history agrees with what happened.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::Oracle;
 use super::facts::{End, Job, Wall, text};
 use super::scene::Cron;
-use crate::engine::{Ms, SECOND};
+use crate::engine::{Invariant, Ms, SECOND};
 
 /// What became of the Jobs of one CronJob.
 #[derive(Default)]
@@ -110,7 +110,8 @@ impl Oracle {
                 .or_else(|| missing_entry(cron, &record, from..at.saturating_sub(SECOND), times.wall(leader, from)));
         }
         if let Some(wrong) = wrong {
-            self.blame(14, at, &cron.key.clone(), format!("the history {wrong}: {:?}", cron.version().history));
+            let what = format!("the history {wrong}: {:?}", cron.version().history);
+            self.blame(Invariant::RunHistory, at, &cron.key.clone(), what);
         }
     }
 }

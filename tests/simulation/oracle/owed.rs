@@ -2,7 +2,7 @@
 
 use super::facts::{End, Job, Policy, Wall, job_name, newest, next};
 use super::scene::{Cron, Key, Scene};
-use crate::engine::Ms;
+use crate::engine::{Invariant, Ms};
 
 /// A due instant has its Job.
 pub(super) const RUN: usize = 0;
@@ -30,18 +30,18 @@ pub(super) const RELEASED: usize = 10;
 pub(super) const CONDITIONS: usize = 11;
 
 /// Each condition's invariant, and what is wrong.
-pub(super) const MEANING: [(u8, &str); CONDITIONS] = [
-    (2, "a due run does not start"),
-    (6, "status.active does not list the unfinished runs"),
-    (6, "lastScheduleTime does not know a run that stands"),
-    (6, "lastSuccessfulTime does not know a success"),
-    (7, "more successful Jobs stand than the limit says"),
-    (7, "more failed Jobs stand than the limit says"),
-    (9, "a run is skipped and nothing is said of it"),
-    (9, "a run is missed and nothing is said of it"),
-    (9, "somebody else's Job has the name of a run and nothing is said of it"),
-    (9, "a Job that the controller did not create stands and nothing is said of it"),
-    (7, "a Job keeps the finalizer after its end"),
+pub(super) const MEANING: [(Invariant, &str); CONDITIONS] = [
+    (Invariant::LeaderStartsRuns, "a due run does not start"),
+    (Invariant::CronJobStatus, "status.active does not list the unfinished runs"),
+    (Invariant::CronJobStatus, "lastScheduleTime does not know a run that stands"),
+    (Invariant::CronJobStatus, "lastSuccessfulTime does not know a success"),
+    (Invariant::HistoryLimits, "more successful Jobs stand than the limit says"),
+    (Invariant::HistoryLimits, "more failed Jobs stand than the limit says"),
+    (Invariant::EventsReported, "a run is skipped and nothing is said of it"),
+    (Invariant::EventsReported, "a run is missed and nothing is said of it"),
+    (Invariant::EventsReported, "somebody else's Job has the name of a run and nothing is said of it"),
+    (Invariant::EventsReported, "a Job that the controller did not create stands and nothing is said of it"),
+    (Invariant::HistoryLimits, "a Job keeps the finalizer after its end"),
 ];
 
 /// Conditions that only the next step mends, whenever it comes (see rule `history-retried`).

@@ -1,4 +1,4 @@
-//! Invariant 15: CronJobs follow their policy annotations, and each request is carried out once.
+//! Invariant `Policies`: CronJobs follow their policy annotations, and each request is carried out once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -8,7 +8,7 @@ use cronjob_controller::sandbox::store::Change;
 
 use super::facts::{Job, Version, Wall, text};
 use crate::CronJobs;
-use crate::engine::{Changed, Entry, Ms, Plan, SECOND, Times, Violation, What};
+use crate::engine::{Changed, Entry, Invariant, Ms, Plan, SECOND, Times, Violation, What};
 use crate::policies::case::Slot;
 use crate::policies::{FAILURES, Kind, MAX_DURATION, NAMESPACE, PolicyCron, backfill_range, crons};
 
@@ -49,7 +49,7 @@ pub(super) fn judge(plan: &Plan<CronJobs>, entries: &[Entry]) -> Vec<Violation> 
             for error in results.into_iter().filter_map(Result::err) {
                 let about = format!("{NAMESPACE}/{} ({:?})", watched.cron.named.name, watched.cron.named.api);
                 violations.push(Violation {
-                    invariant: 15,
+                    invariant: Invariant::Policies,
                     at: entry.at,
                     about,
                     what: format!("{error}: {:?}", (&watched.cron.case, &watched.cron.edits)),

@@ -8,7 +8,7 @@ use super::Oracle;
 use super::facts::{Policy, Version, Wall};
 use super::scene::Key;
 use crate::deeds::Api;
-use crate::engine::{Changed, Ms, Said};
+use crate::engine::{Changed, Invariant, Ms, Said};
 
 /// An event must be in the store this long after it was said, where all was calm meanwhile.
 const PATIENCE: Ms = 30_000;
@@ -76,10 +76,11 @@ impl Oracle {
         // A process that lost the lead and won it again begins anew, and may say it again.
         let before = self.speech.said.insert((replica, process, uid.to_owned(), reason, minutes), at);
         if before.is_some_and(|before| before >= self.scene.times.calm_from && self.scene.times.is_calm(at)) {
-            self.blame(9, at, key, format!("{reason} was said twice of minute {minutes}"));
+            self.blame(Invariant::EventsReported, at, key, format!("{reason} was said twice of minute {minutes}"));
         }
         if reason == "MissSchedule" && self.is_no_miss(at, uid, minutes) {
-            self.blame(9, at, key, format!("minute {minutes} was called missed, and had its run or was held back"));
+            let what = format!("minute {minutes} was called missed, and had its run or was held back");
+            self.blame(Invariant::EventsReported, at, key, what);
         }
         if let Some(cron) = self.scene.crons.get_mut(uid) {
             cron.said.insert((reason, minutes));
@@ -126,7 +127,8 @@ impl Oracle {
             let came = written.is_some_and(|written| once || written >= said);
             let (key, reason, _) = words;
             if !came && self.scene.times.calm_from <= said && !self.scene.closed.contains(&key.1) {
-                self.blame(9, said + PATIENCE, &key, format!("{reason} was said at {said} ms and no event came"));
+                let what = format!("{reason} was said at {said} ms and no event came");
+                self.blame(Invariant::EventsReported, said + PATIENCE, &key, what);
             }
         }
     }

@@ -6,7 +6,7 @@ use super::Oracle;
 use super::job::Job;
 use super::pod::Phase;
 use super::scene::{Kept, Life};
-use crate::job_simulation::engine::Ms;
+use crate::job_simulation::engine::{Invariant, Ms};
 
 /// What of the second list is not in the first.
 fn beyond<'a>(before: &[String], now: &'a [String]) -> Vec<&'a String> {
@@ -14,28 +14,28 @@ fn beyond<'a>(before: &[String], now: &'a [String]) -> Vec<&'a String> {
 }
 
 impl Oracle {
-    /// Invariants 1 and 3: another status took the place of the one before.
+    /// Invariants `CountedOnce` and `Indexes`: another status took the place of the one before.
     pub(super) fn judge_counts(&mut self, at: Ms, before: &Job, now: &Job) {
         if before.status == now.status {
             return;
         }
         let (old, new) = (&before.status, &now.status);
         let (old_lists, new_lists) = (&old.uncounted_terminated_pods, &new.uncounted_terminated_pods);
-        let mut wrongs: Vec<(u8, String)> = Vec::new();
+        let mut wrongs: Vec<(Invariant, String)> = Vec::new();
         let newcomers = [
             (Phase::Succeeded, beyond(&old_lists.succeeded, &new_lists.succeeded)),
             (Phase::Failed, beyond(&old_lists.failed, &new_lists.failed)),
         ];
         for (list, uids) in newcomers {
             for uid in uids {
-                wrongs.extend(self.wrong_entry(at, now, uid, list).map(|what| (1, what)));
+                wrongs.extend(self.wrong_entry(at, now, uid, list).map(|what| (Invariant::CountedOnce, what)));
                 if let Some(life) = self.scene.pods.get_mut(uid) {
                     life.counted = Some(list);
                 }
             }
         }
         if let Some(uid) = new_lists.succeeded.iter().find(|uid| new_lists.failed.contains(uid)) {
-            wrongs.push((1, format!("Pod {uid} stands in both lists")));
+            wrongs.push((Invariant::CountedOnce, format!("Pod {uid} stands in both lists")));
         }
         let settled =
             [beyond(&new_lists.succeeded, &old_lists.succeeded), beyond(&new_lists.failed, &old_lists.failed)];
@@ -43,7 +43,7 @@ impl Oracle {
             |uid: &&&String| self.scene.pods.get(**uid).is_some_and(|life| life.gone.is_none() && life.pod.tracked);
         let finishes = old.end().is_none() && new.end().is_some();
         if let Some(uid) = settled.iter().flatten().find(held).filter(|_| !finishes) {
-            wrongs.push((1, format!("Pod {uid} is settled while it has its finalizer")));
+            wrongs.push((Invariant::CountedOnce, format!("Pod {uid} is settled while it has its finalizer")));
         }
         let [succeeded, failed] = settled.map(|uids| uids.len());
         let counters = [
@@ -57,11 +57,11 @@ impl Oracle {
                 let what = format!(
                     "{list:?} went from {from} to {to} with {settled} Pods and {surely} to {possibly} last ones"
                 );
-                wrongs.push((1, what));
+                wrongs.push((Invariant::CountedOnce, what));
             }
         }
         if now.is_indexed() {
-            wrongs.extend(self.wrong_indexes(at, before, now).map(|what| (3, what)));
+            wrongs.extend(self.wrong_indexes(at, before, now).map(|what| (Invariant::Indexes, what)));
         }
         let key = self.scene.jobs[&now.uid].key.clone();
         for (invariant, what) in wrongs {

@@ -4,26 +4,27 @@ use super::Oracle;
 use super::job::Job;
 use super::pod::Phase;
 use super::scene::{Kept, Life};
-use crate::job_simulation::engine::Ms;
+use crate::job_simulation::engine::{Invariant, Ms};
 
 impl Oracle {
-    /// Invariants 2 and 3: a replica made a Pod.
+    /// Invariants `PodLimit` and `Indexes`: a replica made a Pod.
     pub(super) fn judge_creation(&mut self, at: Ms, made: &Life) {
         let job = made.pod.job().and_then(|job| self.scene.jobs.get(job));
         let Some(kept) = job.filter(|kept| kept.job().is_ours()) else {
-            return self.blame(5, at, &made.key, "a replica made a Pod for nobody it looks after".to_owned());
+            let what = "a replica made a Pod for nobody it looks after".to_owned();
+            return self.blame(Invariant::OnlyOwnObjects, at, &made.key, what);
         };
         let window = self.scene.times.window(at);
-        let mut wrongs: Vec<(u8, String)> = Vec::new();
+        let mut wrongs: Vec<(Invariant, String)> = Vec::new();
         if kept.gone.is_some_and(|gone| gone < window) {
-            wrongs.push((2, "its Job is gone".to_owned()));
+            wrongs.push((Invariant::PodLimit, "its Job is gone".to_owned()));
         }
         if !made.pod.tracked {
-            wrongs.push((1, "it has no finalizer".to_owned()));
+            wrongs.push((Invariant::CountedOnce, "it has no finalizer".to_owned()));
         }
-        wrongs.extend(self.too_many(at, kept).map(|what| (2, what)));
+        wrongs.extend(self.too_many(at, kept).map(|what| (Invariant::PodLimit, what)));
         if kept.job().is_indexed() {
-            wrongs.extend(self.wrong_index(at, kept, made).map(|what| (3, what)));
+            wrongs.extend(self.wrong_index(at, kept, made).map(|what| (Invariant::Indexes, what)));
         }
         for (invariant, what) in wrongs {
             self.blame(invariant, at, &made.key, what);

@@ -6,13 +6,13 @@ use super::Oracle;
 use super::job::{Job, SuccessRule, indexes};
 use super::pod::Phase;
 use super::scene::{Kept, Life};
-use crate::job_simulation::engine::{Ms, SECOND, Wall};
+use crate::job_simulation::engine::{Invariant, Ms, SECOND, Wall};
 
 /// What announces an end, and what makes it one.
 const ENDS: [(&str, &str); 2] = [("SuccessCriteriaMet", "Complete"), ("FailureTarget", "Failed")];
 
 impl Oracle {
-    /// Invariant 5: whoever changed a Job had a right to.
+    /// Invariant `OnlyOwnObjects`: whoever changed a Job had a right to.
     pub(super) fn judge_change(&mut self, at: Ms, before: &Job, now: &Job, by: Option<usize>, gone: bool) {
         let kept = &self.scene.jobs[&now.uid];
         let latest = self.scene.times.latest_wall(at);
@@ -28,10 +28,10 @@ impl Oracle {
             (!now.has_spec_of(before)).then_some("a replica changed the spec of a Job")
         };
         let key = kept.key.clone();
-        wrong.into_iter().for_each(|what| self.blame(5, at, &key, what.to_owned()));
+        wrong.into_iter().for_each(|what| self.blame(Invariant::OnlyOwnObjects, at, &key, what.to_owned()));
     }
 
-    /// Invariant 6: the conditions of a Job changed.
+    /// Invariant `FinishesOnce`: the conditions of a Job changed.
     pub(super) fn judge_conditions(&mut self, at: Ms, before: &Job, now: &Job) {
         let (old, new) = (&before.status, &now.status);
         let mut wrongs = Vec::new();
@@ -58,7 +58,7 @@ impl Oracle {
             wrongs.extend(left.map(|life| format!("the Job ended before its Pod {}", life.key.1)));
         }
         let key = kept.key.clone();
-        wrongs.into_iter().for_each(|what| self.blame(6, at, &key, what));
+        wrongs.into_iter().for_each(|what| self.blame(Invariant::FinishesOnce, at, &key, what));
     }
 
     /// Whether the Job may end for this reason, by any version that may have been seen.

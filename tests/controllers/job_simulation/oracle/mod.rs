@@ -23,7 +23,7 @@ pub(crate) use self::pod::pod_facts;
 use self::scene::{Kept, Key, Scene};
 use crate::job_simulation::Jobs;
 use crate::job_simulation::engine::{
-    Asked, Changed, Entry, Ms, Pace, Plan, SECOND, Subject, Tally, Versions, Violation, What,
+    Asked, Changed, Entry, Invariant, Ms, Pace, Plan, SECOND, Subject, Tally, Versions, Violation, What,
 };
 
 /// Requests about one Job within a minute that did not make, free or delete a Pod, at most.
@@ -60,7 +60,7 @@ pub(crate) fn judge(plan: &Plan<Jobs>, entries: &[Entry]) -> (Vec<Violation>, Ta
 }
 
 impl Oracle {
-    fn blame(&mut self, invariant: u8, at: Ms, about: &Key, what: String) {
+    fn blame(&mut self, invariant: Invariant, at: Ms, about: &Key, what: String) {
         self.violations.push(Violation { invariant, at, about: format!("{}/{}", about.0, about.1), what });
     }
 
@@ -82,13 +82,13 @@ impl Oracle {
             What::Served { replica, request } => self.on_served(at, *replica, request),
             What::Clock { .. } => self.wake_all(at + PATIENCE),
             What::Unsettled { until } => self.wake_all(until + PATIENCE),
-            What::Breach(text) => self.blame_memory(10, at, text),
-            What::Leftovers(text) => self.blame_memory(9, at, text),
+            What::Breach(text) => self.blame_memory(Invariant::NoInternalError, at, text),
+            What::Leftovers(text) => self.blame_memory(Invariant::NoLeftovers, at, text),
             What::Said(_) | What::Notified(_) | What::Started { .. } | What::Ended { .. } | What::Note(_) => {}
         }
     }
 
-    fn blame_memory(&mut self, invariant: u8, at: Ms, what: &str) {
+    fn blame_memory(&mut self, invariant: Invariant, at: Ms, what: &str) {
         self.violations.push(Violation { invariant, at, about: "memory".to_owned(), what: what.to_owned() });
     }
 
@@ -129,7 +129,7 @@ impl Oracle {
         let is_work = changed.resource.plural != "leases";
         if let Some(replica) = changed.by.filter(|replica| is_work && self.scene.times.is_usurper(*replica)) {
             let key = (object.namespace().to_owned(), object.name().to_owned());
-            self.blame(7, at, &key, format!("r{replica} writes, and the Lease is not its own"));
+            self.blame(Invariant::JobProgress, at, &key, format!("r{replica} writes, and the Lease is not its own"));
         }
         match changed.resource.plural {
             "jobs" if changed.resource.group == "batch" => self.on_job(at, changed, gone),
@@ -184,7 +184,7 @@ impl Oracle {
         let count = self.requests.add(at, replica, key.clone(), about_pod && request.verb != Verb::List);
         self.tally.busiest = self.tally.busiest.max(count);
         if count == REQUESTS_A_MINUTE {
-            self.blame(8, at, &key, format!("{count} requests within a minute"));
+            self.blame(Invariant::RequestRate, at, &key, format!("{count} requests within a minute"));
         }
     }
 }

@@ -5,18 +5,18 @@ use super::ends::{deadline, expiry};
 use super::job::Job;
 use super::pod::Phase;
 use super::scene::{Kept, Life, Scene};
-use crate::job_simulation::engine::{MINUTE, Ms, SECOND, Wall};
+use crate::job_simulation::engine::{Invariant, MINUTE, Ms, SECOND, Wall};
 
 /// What is wrong, by invariant, and when something else will be owed.
 #[derive(Default)]
 pub(super) struct Owed {
-    pub(super) wrongs: Vec<(u8, String)>,
+    pub(super) wrongs: Vec<(Invariant, String)>,
     pub(super) next: Option<Ms>,
 }
 
 impl Owed {
     /// Owes `what` from a wall time on.
-    fn from(&mut self, now: (Ms, Wall), due: Option<Wall>, invariant: u8, what: &str) {
+    fn from(&mut self, now: (Ms, Wall), due: Option<Wall>, invariant: Invariant, what: &str) {
         let Some(due) = due else { return };
         let late = now.1 - due;
         if late >= PATIENCE as Wall {
@@ -32,12 +32,12 @@ impl Owed {
 pub(super) fn owed(scene: &Scene, kept: &Kept, at: Ms) -> Owed {
     let mut owed = Owed::default();
     let Some(leader) = scene.times.leader() else {
-        owed.wrongs.push((7, "nobody leads".to_owned()));
+        owed.wrongs.push((Invariant::JobProgress, "nobody leads".to_owned()));
         return owed;
     };
     let (job, now) = (kept.job(), (at, scene.times.wall(leader, at)));
     if kept.gone.is_none() && !job.deleting && !kept.may_stand {
-        owed.from(now, expiry(job), 7, "it stands after its time");
+        owed.from(now, expiry(job), Invariant::JobProgress, "it stands after its time");
     }
     if !job.is_ours() && kept.gone.is_none() {
         return owed;
@@ -48,18 +48,18 @@ pub(super) fn owed(scene: &Scene, kept: &Kept, at: Ms) -> Owed {
     let waits =
         |life: &&Life| !is_over && job.spec.backoff_limit_per_index.is_some() && life.pod.phase == Phase::Failed;
     if let Some(life) = scene.own(kept).filter(is_held).find(|life| !waits(life)) {
-        owed.wrongs.push((4, format!("{} keeps its finalizer", life.key.1)));
+        owed.wrongs.push((Invariant::FinalizerRemoved, format!("{} keeps its finalizer", life.key.1)));
     }
     if is_over {
         return owed;
     }
     numbers(scene, kept, &mut owed);
     if job.status.condition("FailureTarget").is_none() {
-        owed.from(now, deadline(job), 7, "it runs beyond its deadline");
+        owed.from(now, deadline(job), Invariant::JobProgress, "it runs beyond its deadline");
     }
     // Whose end is decided, but waits for a start, says nothing of it any more.
     if !is_decided(job) && job.spec.suspend != job.status.condition("Suspended").is_some() {
-        owed.wrongs.push((7, "its condition Suspended does not follow its spec".to_owned()));
+        owed.wrongs.push((Invariant::JobProgress, "its condition Suspended does not follow its spec".to_owned()));
     }
     pods(scene, kept, now, &mut owed);
     owed
@@ -84,7 +84,7 @@ fn numbers(scene: &Scene, kept: &Kept, owed: &mut Owed) {
         ),
     ] {
         if says != is {
-            owed.wrongs.push((7, format!("{name} is {says} with {is} Pods")));
+            owed.wrongs.push((Invariant::JobProgress, format!("{name} is {says} with {is} Pods")));
         }
     }
 }
@@ -102,14 +102,14 @@ fn pods(scene: &Scene, kept: &Kept, now: (Ms, Wall), owed: &mut Owed) {
     let ends = is_decided(job);
     let is_done = succeeded >= job.spec.completions.unwrap_or(1) && active == 0;
     if (ends || is_done) && terminating == 0 && (job.status.started().is_some() || !job.spec.suspend) {
-        owed.wrongs.push((7, "it does not end".to_owned()));
+        owed.wrongs.push((Invariant::JobProgress, "it does not end".to_owned()));
     } else if ends {
         // Its Pods are on their way out.
     } else if active > needs {
-        owed.wrongs.push((7, format!("{active} Pods run, {needs} are needed")));
+        owed.wrongs.push((Invariant::JobProgress, format!("{active} Pods run, {needs} are needed")));
     } else if active + if job.is_patient() { terminating } else { 0 } < needs && !scene.narrow.contains(&kept.key.0) {
         let what = format!("{active} Pods run, {needs} are needed");
-        owed.from(now, Some(back_off(scene, kept)), 7, &what);
+        owed.from(now, Some(back_off(scene, kept)), Invariant::JobProgress, &what);
     }
 }
 

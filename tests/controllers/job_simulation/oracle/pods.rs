@@ -4,7 +4,7 @@ use super::Oracle;
 use super::job::Job;
 use super::pod::{Phase, Pod};
 use super::scene::{Kept, Life};
-use crate::job_simulation::engine::{Changed, Ms};
+use crate::job_simulation::engine::{Changed, Invariant, Ms};
 
 impl Oracle {
     /// A Pod has another version, or is gone.
@@ -55,12 +55,18 @@ impl Oracle {
         let job = before.job().or(now.job()).and_then(|job| self.scene.jobs.get(job));
         let is_theirs = before.owner.as_ref().is_some_and(|owner| !owner.is_job());
         let wrong = match job {
-            _ if is_theirs => Some((5, "a replica touched the Pod of another controller".to_owned())),
-            Some(kept) if !kept.job().is_ours() && kept.gone.is_none() => {
-                Some((5, "a replica touched a Pod of somebody else's Job".to_owned()))
+            _ if is_theirs => {
+                Some((Invariant::OnlyOwnObjects, "a replica touched the Pod of another controller".to_owned()))
             }
-            _ if !now.has_spec_of(before) => Some((5, "a replica changed the spec of a Pod".to_owned())),
-            Some(kept) if before.tracked && !now.tracked => self.wrong_release(at, kept, life).map(|what| (1, what)),
+            Some(kept) if !kept.job().is_ours() && kept.gone.is_none() => {
+                Some((Invariant::OnlyOwnObjects, "a replica touched a Pod of somebody else's Job".to_owned()))
+            }
+            _ if !now.has_spec_of(before) => {
+                Some((Invariant::OnlyOwnObjects, "a replica changed the spec of a Pod".to_owned()))
+            }
+            Some(kept) if before.tracked && !now.tracked => {
+                self.wrong_release(at, kept, life).map(|what| (Invariant::CountedOnce, what))
+            }
             _ => None,
         };
         let counts = before.tracked && !now.tracked && wrong.is_none() && life.ended.is_some();
