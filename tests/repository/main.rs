@@ -3,5 +3,6 @@
 
 mod architecture;
 mod documents;
+mod image;
 mod version;
 mod workflows;
