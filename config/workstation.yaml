@@ -1,4 +1,5 @@
-# On a workstation, for a look: few requests, ports on loopback only, metrics without TLS.
+# On a workstation: few requests, ports on loopback only, metrics without TLS.
+# This is the full controller: it starts Jobs for every CronJob in the cluster. Add --shadow to change nothing.
 apiVersion: cronjob-controller.config/v1alpha1
 kind: ControllerConfiguration
 clientConnection:

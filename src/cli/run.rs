@@ -37,8 +37,8 @@ use crate::watchdog::watch_deployment;
 Examples:
   In a cluster, as deploy/install.yaml starts it:
     cronjob-controller run --logging-format json
-  From a workstation, with the current context of ~/.kube/config:
-    cronjob-controller run --kubeconfig ~/.kube/config --log-level debug
+  From a workstation, with the current context of ~/.kube/config, changing nothing in the cluster:
+    cronjob-controller run --shadow --kubeconfig ~/.kube/config --log-level debug
   Only Volcano CronJobs, with a default time zone:
     cronjob-controller run --controllers volcano-cronjob --default-time-zone Asia/Shanghai
   With a configuration file (cronjob-controller config print-defaults writes one):

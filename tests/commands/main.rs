@@ -7,6 +7,7 @@ mod dashboard;
 mod deployment;
 mod doctor;
 mod explain;
+mod help;
 mod kubectl;
 mod load;
 mod manifests;
