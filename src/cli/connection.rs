@@ -14,7 +14,7 @@ use kube::config::Kubeconfig;
 use super::program;
 use super::values::{parse_duration, parse_key};
 use crate::client::{Client, CommandScope, DryRun, Invocation, RequestIdentity, Selection};
-use crate::cluster::{ConfigSource, Protocol, Timing, connect};
+use crate::cluster::{ConfigSource, PluginStderr, Protocol, Timing, connect};
 use crate::mask::Mask;
 use crate::model::{Flavor, ObjectKey};
 
@@ -189,6 +189,19 @@ impl Connection {
     /// Connects to the cluster, and returns the client and the scope that the flags select. Without `write`, the client
     /// is in client-side dry run mode and changes nothing.
     pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, CommandScope)> {
+        self.connect_with(write, PluginStderr::Shown).await
+    }
+
+    /// Like [`Self::connect`] without `write`, where no user waits for a login prompt.
+    pub(super) async fn connect_unattended(self) -> anyhow::Result<(Client, CommandScope)> {
+        self.connect_with(None, PluginStderr::ShownIfInteractive).await
+    }
+
+    async fn connect_with(
+        self,
+        write: Option<&WriteArgs>,
+        plugin_stderr: PluginStderr,
+    ) -> anyhow::Result<(Client, CommandScope)> {
         let invocation =
             Invocation { program: program::name(), flags: self.kubectl_flags(), helm_flags: self.helm_flags() };
         let mut config = self.source().load()?;
@@ -202,7 +215,7 @@ impl Connection {
         };
         let identity =
             if config.auth_info.impersonate.is_some() { RequestIdentity::Configured } else { RequestIdentity::Own };
-        let clients = connect(config, Protocol::default(), Timing::default()).await?;
+        let clients = connect(config, Protocol::default(), Timing::default(), plugin_stderr).await?;
         let client = Client {
             kube: clients.requests,
             streams: clients.watches,

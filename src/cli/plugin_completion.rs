@@ -65,7 +65,7 @@ async fn values(command: &Command, argument: &Arg, words: &[String]) -> BTreeSet
 /// The names of namespaces or CronJobs in the cluster that the flags so far select.
 async fn names(command: &Command, words: &[String], of_namespaces: bool) -> anyhow::Result<BTreeSet<String>> {
     let matches = command.clone().ignore_errors(true).try_get_matches_from(words)?;
-    let (client, scope) = Connection::from_arg_matches(&matches)?.connect(None).await?;
+    let (client, scope) = Connection::from_arg_matches(&matches)?.connect_unattended().await?;
     let mut names = BTreeSet::new();
     let mut add = |object: &Value| names.extend(object["metadata"]["name"].as_str().map(str::to_owned));
     if of_namespaces {

@@ -23,7 +23,7 @@ use super::shadow::{self, Destination, ShadowArgs};
 use super::values::Contradiction;
 use crate::client::OBSERVER_SUFFIX;
 use crate::clock::Clock;
-use crate::cluster::{self, ApiClientOptions, ConfigSource, Leadership, RateLimit, Reviews, StackError};
+use crate::cluster::{self, ApiClientOptions, ConfigSource, Leadership, PluginStderr, RateLimit, Reviews, StackError};
 use crate::controllers::{Manager, Registration, Setup};
 use crate::model::ObjectKey;
 use crate::notify::{NotificationConfig, Notifier};
@@ -156,7 +156,7 @@ pub(super) async fn execute(
     let watchdog = run_flags.watchdog.as_deref().map(|name| ObjectKey::new(config.default_namespace.as_str(), name));
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();
     let watch_protocol = run_flags.namespaces.as_ref().map(Namespaces::watch_protocol).unwrap_or_default();
-    let connecting = cluster::connect(config, watch_protocol, timing);
+    let connecting = cluster::connect(config, watch_protocol, timing, PluginStderr::ShownIfInteractive);
     let Some(clients) = stop.run_until_cancelled(connecting).await.transpose()? else { return Ok(()) };
     tracing::info!(version = env!("CARGO_PKG_VERSION"), tzdb = TZDB_VERSION, server = clients.host, "starting");
     let (registry, health, status) = (Registry::new(), Health::default(), Status::new(&clock));

@@ -57,7 +57,7 @@ pub(super) async fn execute(command: WatchdogCommand) -> anyhow::Result<ExitCode
     };
     let clock = Clock::system();
     log.init(&clock)?;
-    let (client, _) = connection.connect(None).await?;
+    let (client, _) = connection.connect_unattended().await?;
     let notifier = Notifier::new(&config, clock.clone(), random_seed());
     let read = async || Ok(read_lease(&client, &key).await?.as_ref().and_then(LeaseState::of));
     if !continuous {

@@ -46,7 +46,7 @@ pub use reflector::{Cached, Change, Phase, Reflector, ReflectorHealth, Reflector
 pub(crate) use reflector::{Decode, Variant, cached_without_owner, identity_from_fields};
 pub use reviews::Reviews;
 pub use stack::{Clients, Protocol, StackError, clients, load_config};
-pub(crate) use stack::{ConfigSource, connect};
+pub(crate) use stack::{ConfigSource, PluginStderr, connect};
 pub(crate) use ticket::{Check, Ticket, WindowUse, WriteKind};
 pub use ticket::{Lane, Urgency};
 pub use validity::Validity;

@@ -44,7 +44,9 @@ use tower::{BoxError, ServiceBuilder, ServiceExt};
 use self::credentials::Credentials;
 use self::dial::Dialer;
 pub(crate) use self::kubeconfig::ConfigSource;
+pub(crate) use self::plugin::PluginStderr;
 use self::transport::{ServerNames, Transport};
+use self::user::User;
 use super::lease::Timing;
 use crate::clock::Clock;
 
@@ -160,7 +162,8 @@ pub fn clients(config: Config, protocol: Protocol, election: Timing) -> Result<C
     let load = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| StackError::Credentials(error.into()))?;
-        runtime.block_on(Credentials::load(config.auth_info.clone(), Clock::system()))
+        let user = User { info: config.auth_info.clone(), plugin_stderr: PluginStderr::ShownIfInteractive };
+        runtime.block_on(Credentials::load(user, Clock::system()))
     };
     let loaded = std::thread::scope(|scope| scope.spawn(load).join());
     assemble(config, &loaded.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?, protocol, protocol, election)
@@ -171,9 +174,15 @@ pub fn clients(config: Config, protocol: Protocol, election: Timing) -> Result<C
 ///
 /// # Errors
 /// See [`StackError`].
-pub(crate) async fn connect(config: Config, protocol: Protocol, election: Timing) -> Result<Clients, StackError> {
+pub(crate) async fn connect(
+    config: Config,
+    protocol: Protocol,
+    election: Timing,
+    plugin_stderr: PluginStderr,
+) -> Result<Clients, StackError> {
     check_server(&config)?;
-    let credentials = Credentials::load(config.auth_info.clone(), Clock::system()).await?;
+    let user = User { info: config.auth_info.clone(), plugin_stderr };
+    let credentials = Credentials::load(user, Clock::system()).await?;
     assemble(config, &credentials, Protocol::default(), protocol, election)
 }
 

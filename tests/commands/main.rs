@@ -8,6 +8,7 @@ mod deployment;
 mod doctor;
 mod explain;
 mod help;
+mod kubeconfig;
 mod kubectl;
 mod load;
 mod manifests;

@@ -1,6 +1,7 @@
 //! Runs an exec credential plugin (`client.authentication.k8s.io`).
 //!
-//! Errors name the command, but never its arguments, environment or output: those may hold secrets.
+//! Errors name the command, but never its arguments, environment or output: those may hold secrets. Its standard error
+//! is inherited or discarded, and never read.
 
 use std::io::{ErrorKind, IsTerminal};
 use std::process::Stdio;
@@ -16,6 +17,15 @@ use super::certificate::Identity;
 use super::credentials::{Credential, bearer};
 use crate::file::MOST_BYTES;
 use crate::model::WallTime;
+
+/// When a plugin's standard error, which may hold a login prompt, goes to that of this process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PluginStderr {
+    /// Always, as with kubectl. A device login prints its code there although it reads no input.
+    Shown,
+    /// Unless `interactiveMode` is `Never`. For processes whose standard error is a log, and for shell completion.
+    ShownIfInteractive,
+}
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -34,21 +44,23 @@ struct Status {
 }
 
 /// Runs the plugin and returns its credential. Dropping the future kills the plugin.
-pub(super) async fn run(exec: &ExecConfig) -> Result<Credential, BoxError> {
+pub(super) async fn run(exec: &ExecConfig, stderr: PluginStderr) -> Result<Credential, BoxError> {
     let program = exec.command.as_deref().ok_or("exec.command is not set")?;
-    let credential = output(program, exec).await.and_then(|output| parse(&output, exec));
+    let credential = output(program, exec, stderr).await.and_then(|output| parse(&output, exec));
     credential.map_err(|why| format!("credential plugin {program:?}: {why}").into())
 }
 
-async fn output(program: &str, exec: &ExecConfig) -> Result<Vec<u8>, BoxError> {
-    let mut child = command(program, exec)?.spawn().map_err(|error| match (error.kind(), &exec.install_hint) {
-        (ErrorKind::NotFound, Some(hint)) => {
-            let words: Vec<_> = hint.split(|c: char| c == ' ' || c.is_control()).filter(|w| !w.is_empty()).collect();
-            format!("not found. {}", words.join(" "))
-        }
-        (ErrorKind::NotFound, None) => "not found".to_owned(),
-        _ => format!("cannot be started: {error}"),
-    })?;
+async fn output(program: &str, exec: &ExecConfig, stderr: PluginStderr) -> Result<Vec<u8>, BoxError> {
+    let mut child =
+        command(program, exec, stderr)?.spawn().map_err(|error| match (error.kind(), &exec.install_hint) {
+            (ErrorKind::NotFound, Some(hint)) => {
+                let words: Vec<_> =
+                    hint.split(|c: char| c == ' ' || c.is_control()).filter(|w| !w.is_empty()).collect();
+                format!("not found. {}", words.join(" "))
+            }
+            (ErrorKind::NotFound, None) => "not found".to_owned(),
+            _ => format!("cannot be started: {error}"),
+        })?;
     let mut output = Vec::new();
     child.stdout.take().ok_or("no standard output")?.take(MOST_BYTES + 1).read_to_end(&mut output).await?;
     if output.len() as u64 > MOST_BYTES {
@@ -58,7 +70,7 @@ async fn output(program: &str, exec: &ExecConfig) -> Result<Vec<u8>, BoxError> {
     if status.success() { Ok(output) } else { Err(format!("failed with {status}; run it by hand to see why").into()) }
 }
 
-fn command(program: &str, exec: &ExecConfig) -> Result<Command, BoxError> {
+fn command(program: &str, exec: &ExecConfig, stderr: PluginStderr) -> Result<Command, BoxError> {
     let may_prompt = exec.interactive_mode != Some(ExecInteractiveMode::Never);
     let interactive = may_prompt && std::io::stdin().is_terminal();
     if exec.interactive_mode == Some(ExecInteractiveMode::Always) && !interactive {
@@ -79,7 +91,7 @@ fn command(program: &str, exec: &ExecConfig) -> Result<Command, BoxError> {
         .envs(exec.env.iter().flatten().filter_map(|entry| entry.get("name").zip(entry.get("value"))))
         .env("KUBERNETES_EXEC_INFO", info.to_string())
         .stdin(inherit_if(interactive))
-        .stderr(inherit_if(may_prompt))
+        .stderr(inherit_if(may_prompt || stderr == PluginStderr::Shown))
         .stdout(Stdio::piped())
         .kill_on_drop(true);
     for name in exec.drop_env.iter().flatten() {

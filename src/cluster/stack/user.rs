@@ -11,9 +11,10 @@ use kube::config::{AuthInfo, ExecConfig};
 use secrecy::ExposeSecret;
 use tower::BoxError;
 
+use super::StackError;
 use super::certificate::Identity;
 use super::credentials::{Credential, Renewal, Source, basic, bearer};
-use super::{StackError, plugin};
+use super::plugin::{self, PluginStderr};
 use crate::file::read_regular;
 
 /// How often token and certificate files are read again. The kubelet replaces a token file several minutes before the
@@ -25,24 +26,31 @@ const REREAD_FILES: Duration = Duration::from_secs(60);
 const OIDC: &str = "the id-token of auth-provider oidc is expired or invalid, and this program does not refresh it: \
                     run a kubectl command and restart, or use an exec plugin such as kubelogin";
 
-impl Source for AuthInfo {
+/// The user of a kubeconfig, as a source of credentials.
+pub(super) struct User {
+    pub(super) info: AuthInfo,
+    pub(super) plugin_stderr: PluginStderr,
+}
+
+impl Source for User {
     fn load(&self) -> BoxFuture<'_, Result<Credential, StackError>> {
         Box::pin(async {
-            let identity = identity(self).map_err(StackError::Credentials)?;
-            let Some(exec) = active_plugin(self) else {
-                return Ok(Credential { header: header(self)?, identity, expires: None });
+            let identity = identity(&self.info).map_err(StackError::Credentials)?;
+            let Some(exec) = active_plugin(&self.info) else {
+                return Ok(Credential { header: header(&self.info)?, identity, expires: None });
             };
-            let issued = plugin::run(exec).await.map_err(StackError::Credentials)?;
+            let issued = plugin::run(exec, self.plugin_stderr).await.map_err(StackError::Credentials)?;
             Ok(Credential { identity: issued.identity.or(identity), ..issued })
         })
     }
 
     fn renewal(&self) -> Renewal {
-        if self.auth_provider.as_ref().is_some_and(|provider| provider.name == "oidc") {
+        let user = &self.info;
+        if user.auth_provider.as_ref().is_some_and(|provider| provider.name == "oidc") {
             Renewal::Never { hint: Some(OIDC) }
-        } else if active_plugin(self).is_some() {
+        } else if active_plugin(user).is_some() {
             Renewal::OnExpiry
-        } else if self.token_file.is_some() || self.client_certificate.is_some() {
+        } else if user.token_file.is_some() || user.client_certificate.is_some() {
             Renewal::Every(REREAD_FILES)
         } else {
             Renewal::Never { hint: None }

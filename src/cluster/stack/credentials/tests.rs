@@ -6,6 +6,7 @@ use kube::config::AuthInfo;
 use tokio::time::sleep;
 
 use super::*;
+use crate::cluster::stack::{PluginStderr, User};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -104,7 +105,8 @@ async fn a_token_that_arrives_expired_is_used_until_rejected_and_renewed_once_a_
 async fn a_token_file_is_read_each_minute_and_must_hold_a_token() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let write = |text| std::fs::write(&file, text).unwrap();
-    let user = AuthInfo { token_file: Some(file.path().display().to_string()), ..AuthInfo::default() };
+    let info = AuthInfo { token_file: Some(file.path().display().to_string()), ..AuthInfo::default() };
+    let user = User { info, plugin_stderr: PluginStderr::ShownIfInteractive };
     for text in ["", "\n", "a\nb"] {
         write(text);
         assert!(matches!(user.load().await, Err(StackError::TokenFile { .. })), "{text:?}");
