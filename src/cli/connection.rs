@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Args, Command, ValueEnum};
 use http::Uri;
 use kube::config::Kubeconfig;
@@ -245,6 +246,18 @@ impl Connection {
 /// Formats ` --name=value`, with a leading space, and with the value quoted for a POSIX shell.
 pub(super) fn quoted_flag(name: &str, value: &str) -> String {
     format!(" --{name}={}", shlex::try_quote(value).unwrap_or_default())
+}
+
+/// If `error` is about kubectl's `--token`, replaces clap's tips with the repair.
+pub(super) fn with_token_repair(mut error: clap::Error) -> clap::Error {
+    const REPAIR: &str = "store the token with `kubectl config set-credentials NAME --token=TOKEN`, and select that \
+                          user with --user or a context";
+    let is_token = matches!(error.get(ContextKind::InvalidArg), Some(ContextValue::String(flag)) if flag == "--token");
+    if error.kind() == ErrorKind::UnknownArgument && is_token {
+        error.remove(ContextKind::SuggestedArg);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![REPAIR.into()]));
+    }
+    error
 }
 
 /// The flag that `word` names, if that flag takes the next word as its value.

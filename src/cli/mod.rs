@@ -161,7 +161,7 @@ fn parse(command: fn() -> clap::Command, line: &[OsString]) -> Result<ArgMatches
     match command().styles(Styles::plain()).try_get_matches_from(&ordered) {
         Ok(matches) => Ok(matches),
         Err(error) if error.use_stderr() => {
-            terminal::usage_error(&error, line);
+            terminal::usage_error(&connection::with_token_repair(error), line);
             Err(ExitCode::from(INVALID_INPUT))
         }
         // Prints the help or the version, with styles, and exits.

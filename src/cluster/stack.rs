@@ -16,6 +16,7 @@
 mod certificate;
 mod credentials;
 mod dial;
+mod handshake;
 mod kubeconfig;
 mod plugin;
 mod proxy;
@@ -65,6 +66,10 @@ const CONNECTION_WINDOW: u32 = 1 << 30;
 
 /// The `User-Agent` header.
 const AGENT: &str = concat!("cronjob-controller/", env!("CARGO_PKG_VERSION"));
+
+/// The repair for a TLS setup that only kubectl supports, if the user cannot change the cluster.
+const USE_KUBECTL_PROXY: &str =
+    "connect through `kubectl proxy` (docs/reference/configuration.md#differences-from-kubectl)";
 
 /// The HTTP version to use over TLS. Without TLS it is always HTTP/1.1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -128,7 +133,10 @@ pub enum StackError {
         source: std::io::Error,
     },
     /// `tls-server-name` is not a valid host name.
-    #[error("tls-server-name {0:?} is not a host name")]
+    #[error(
+        "tls-server-name {0:?} is not a host name, which has at most 63 letters, digits or hyphens between dots: \
+         set another name that the server's certificate covers, or {USE_KUBECTL_PROXY}"
+    )]
     ServerName(String),
 }
 
@@ -287,7 +295,8 @@ where
 }
 
 fn server_names(config: &Config) -> Result<ServerNames, StackError> {
-    Ok(match &config.tls_server_name {
+    let uses_tls = config.cluster_url.scheme() == Some(&Scheme::HTTPS);
+    Ok(match config.tls_server_name.as_ref().filter(|_| uses_tls) {
         Some(name) => Arc::new(FixedServerNameResolver::new(
             name.clone().try_into().map_err(|_invalid| StackError::ServerName(name.clone()))?,
         )),

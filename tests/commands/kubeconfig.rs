@@ -1,12 +1,21 @@
-//! Login prompts of credential plugins.
+//! Login prompts of credential plugins, and what kubectl accepts but these binaries reject.
+//!
+//! `tests/fixtures/p521` has a CA with a P-521 key, and a P-256 server key that it has certified with each of two
+//! hashes. They are valid until 2120. rcgen cannot generate P-521 keys with ring.
 
-use std::net::TcpListener;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Command, Output};
+use std::sync::Arc;
 
 use serde_json::{Value, json};
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::{ServerConfig, ServerConnection};
 
-use crate::support::process::{api_server, binary, text};
+use crate::support::process::{api_server, binary, run, text};
 
 const P521: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/p521");
 const PROMPT: &str = "open the login page and enter ABCD";
@@ -23,6 +32,14 @@ fn output(command: &mut Command, kubeconfig: &str) -> Output {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, kubeconfig).unwrap();
     command.env("KUBECONFIG", file.path()).output().unwrap()
+}
+
+#[track_caller]
+fn assert_list_fails(kubeconfig: &str, parts: &[&str]) {
+    let output = output(binary().arg("list"), kubeconfig);
+    let error = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{error}");
+    assert!(parts.iter().all(|part| error.contains(part)) && !error.contains("secret"), "{error}");
 }
 
 /// A cluster whose server never responds, as long as the listener lives.
@@ -77,4 +94,74 @@ fn run_the_watchdog_and_completion_show_no_login_prompt() {
     let mut completer = Command::new(env!("CARGO_BIN_EXE_kubectl-cron"));
     let output = output(completer.arg0("kubectl_complete-cron").env_clear().args(["explain", ""]), &config);
     assert_eq!((text(&output.stdout), text(&output.stderr)), (":4\n".to_owned(), String::new()));
+}
+
+#[test]
+fn the_errors_for_a_context_without_a_cluster_and_a_repeated_key_give_the_line_and_the_repair() {
+    let (_listener, cluster) = silent_cluster();
+    let valid = kubeconfig(&cluster, &json!({"token": "secret"}));
+    for (more, parts) in [
+        ("- {name: typo, context: {namespace: x}}", ["line 13 has no cluster", "kubectl config delete-context"]),
+        ("- name: typo\n  context:\n    namespace: x", ["line 15 has no cluster", "kubectl config delete-context"]),
+        ("preferences: {}\npreferences: {}", ["line 14 repeats a key", "remove"]),
+        ("    user: secret", ["line 13 repeats a key", "remove"]),
+        ("secret: 1\nsecret: 2", ["line 14 repeats a key", "remove"]),
+    ] {
+        assert_list_fails(&format!("{valid}{more}\n"), &parts);
+    }
+}
+
+#[test]
+fn a_long_label_in_tls_server_name_is_rejected_with_a_repair_that_works() {
+    let (_listener, mut cluster) = silent_cluster();
+    cluster["tls-server-name"] = json!(format!("{}.example.test", "a".repeat(64)));
+    let config = kubeconfig(&cluster, &json!({"token": "secret"}));
+    assert_list_fails(&config, &["at most 63", "kubectl proxy"]);
+
+    // Like `kubectl proxy`, the sandbox serves plain HTTP.
+    let folder = tempfile::tempdir().unwrap();
+    let (_server, path) = api_server(folder.path(), &[]);
+    let output = output(binary().args(["list", "--server", cluster_in(&path)["server"].as_str().unwrap()]), &config);
+    assert!(output.status.success(), "{}", text(&output.stderr));
+}
+
+/// Asserts that `list` names P-521 and the repair if `handshake` handles its connections.
+fn assert_p521_is_explained(handshake: impl Fn(&mut TcpStream) + Send + 'static) {
+    let (listener, cluster) = silent_cluster();
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            handshake(&mut stream);
+            // Closing with unread data would reset the connection.
+            let _closed = stream.read_to_end(&mut Vec::new());
+        }
+    });
+    assert_list_fails(&kubeconfig(&cluster, &json!({"token": "secret"})), &["P-521", "P-384", "kubectl proxy"]);
+}
+
+#[test]
+fn the_error_for_a_ca_with_a_p521_key_gives_the_repair() {
+    for certificate in ["server-sha256.crt", "server-sha512.crt"] {
+        let chain = vec![CertificateDer::from_pem_file(Path::new(P521).join(certificate)).unwrap()];
+        let key = PrivateKeyDer::from_pem_file(Path::new(P521).join("server.key")).unwrap();
+        let tls = Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap());
+        assert_p521_is_explained(move |stream| drop(ServerConnection::new(tls.clone()).unwrap().complete_io(stream)));
+    }
+}
+
+/// A server with a P-521 key finds no signature scheme that the client offers, and sends this alert.
+#[test]
+fn the_error_for_a_failed_handshake_names_p521_as_a_possible_cause() {
+    const HANDSHAKE_FAILURE: [u8; 7] = [21, 3, 3, 0, 2, 2, 40];
+    assert_p521_is_explained(|stream| stream.write_all(&HANDSHAKE_FAILURE).unwrap());
+}
+
+#[test]
+fn the_error_for_the_flag_token_gives_the_repair_and_not_the_token() {
+    for line in ["list --token secret", "explain x --token=secret", "--token secret list", "--token=secret doctor"] {
+        let output = run(&line.split(' ').collect::<Vec<_>>());
+        let error = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{error}");
+        assert!(error.contains("kubectl config set-credentials"), "{error}");
+        assert!(!error.contains("secret") && !error.contains("-- --token"), "{error}");
+    }
 }

@@ -11,6 +11,7 @@ use http::Uri;
 use kube::Config;
 use kube::config::{AuthInfo, Cluster, Context, ExecAuthCluster, Kubeconfig, KubeconfigError};
 use secrecy::ExposeSecret;
+use serde_saphyr::Error as YamlError;
 use tower::BoxError;
 
 use super::{StackError, certificate, proxy};
@@ -207,13 +208,24 @@ fn unset_empty<const N: usize>(fields: [&mut Option<String>; N]) {
     }
 }
 
-/// The error for a file that cannot be loaded. A parse error is reduced to its line number, because its text may quote
-/// a token.
+/// The error for a file that cannot be loaded. A parse error is reduced to its kind and line number, because its text
+/// may quote a token.
 fn unreadable(path: &Path, source: KubeconfigError) -> StackError {
     let source: BoxError = match source {
         KubeconfigError::Parse(error) => {
             let line = error.location().map_or(0, |location| location.line());
-            format!("it is not a valid kubeconfig: see line {line}").into()
+            match error.without_snippet() {
+                // kubectl accepts these two.
+                YamlError::SerdeMissingField { field: "cluster", .. } => format!(
+                    "the context at line {line} has no cluster: add one, or remove the context with \
+                     `kubectl config delete-context NAME`"
+                ),
+                YamlError::DuplicateMappingKey { .. } => {
+                    format!("line {line} repeats a key: remove one of the two (kubectl uses the later one)")
+                }
+                _ => format!("it is not a valid kubeconfig: see line {line}"),
+            }
+            .into()
         }
         source => source.into(),
     };

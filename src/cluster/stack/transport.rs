@@ -23,7 +23,7 @@ use tower::BoxError;
 use super::certificate::Identity;
 use super::credentials::{Credential, Credentials};
 use super::dial::Dialer;
-use super::{CONNECTION_WINDOW, PROBE_AFTER, PROBE_TIMEOUT, STREAM_WINDOW};
+use super::{CONNECTION_WINDOW, PROBE_AFTER, PROBE_TIMEOUT, STREAM_WINDOW, handshake};
 use crate::util::lock::Mutex;
 
 /// The delay before each resend. In a burst, one request can be hit by several GOAWAY frames in a row.
@@ -77,7 +77,7 @@ impl Transport {
                     tracing::debug!(?error, "resending a request that the server did not process");
                     tokio::time::sleep(Duration::from_millis(delay_ms)).await;
                 }
-                (result, _) => return Ok(result?),
+                (result, _) => return result.map_err(handshake::with_repair),
             }
         }
     }
