@@ -31,6 +31,7 @@ pub mod controller;
 mod cron;
 mod dashboard;
 pub mod election;
+mod help;
 mod lint;
 #[cfg(feature = "sandbox")]
 mod listing;
@@ -69,20 +70,26 @@ const INVALID_INPUT: u8 = 2;
 static VERSION: LazyLock<String> = LazyLock::new(|| format!("{} (tzdb {TZDB_VERSION})", env!("CARGO_PKG_VERSION")));
 
 /// The examples at the end of `--help`. The container image is built without the `sandbox` command.
-const EXAMPLES: &str = if cfg!(feature = "sandbox") {
-    "Try it without a cluster:\n  cronjob-controller sandbox\nList the next scheduled times:\n  cronjob-controller next --schedule '30 2 * * *' --time-zone Europe/Berlin"
-} else {
-    "List the next scheduled times:\n  cronjob-controller next --schedule '30 2 * * *' --time-zone Europe/Berlin"
-};
+fn examples() -> String {
+    let sandbox =
+        if cfg!(feature = "sandbox") { "Try it without a cluster:\n  cronjob-controller sandbox\n" } else { "" };
+    format!(
+        "{sandbox}\
+List the next scheduled times:
+  cronjob-controller next --schedule '30 2 * * *' --time-zone Europe/Berlin
+Test a receiver of alerts about failed and missed runs (docs/guides/notifications.md):
+  cronjob-controller notify test team --config config.yaml"
+    )
+}
 
 /// The command line.
 #[derive(Debug, Parser)]
 #[command(
     name = "cronjob-controller",
     version = VERSION.as_str(),
-    about = "Runs Kubernetes (batch/v1) and Volcano (batch.volcano.sh/v1alpha1) CronJobs on schedule",
-    after_help = EXAMPLES,
-    max_term_width = 120,
+    about = "Runs Kubernetes (batch/v1) and Volcano (batch.volcano.sh/v1alpha1) CronJobs, and sends alerts",
+    after_help = examples(),
+    max_term_width = help::WIDTH,
     subcommand_required = true,
     arg_required_else_help = true
 )]
@@ -158,14 +165,14 @@ fn parse(command: fn() -> clap::Command, line: &[OsString]) -> Result<ArgMatches
     let arguments = connection::command_first(&command(), line.iter().skip(1).collect());
     let ordered: Vec<_> = line.first().into_iter().chain(arguments).collect();
     // Without styles, any control character in a usage error comes from the input.
-    match command().styles(Styles::plain()).try_get_matches_from(&ordered) {
+    match help::by_task(command().styles(Styles::plain())).try_get_matches_from(&ordered) {
         Ok(matches) => Ok(matches),
         Err(error) if error.use_stderr() => {
             terminal::usage_error(&connection::with_token_repair(error), line);
             Err(ExitCode::from(INVALID_INPUT))
         }
         // Prints the help or the version, with styles, and exits.
-        Err(_) => Ok(command().get_matches_from(&ordered)),
+        Err(_) => Ok(help::by_task(command()).get_matches_from(&ordered)),
     }
 }
 

@@ -16,7 +16,7 @@ use crate::schema::names;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum NotifyCommand {
-    /// Check the receivers of notifications.
+    /// Send a test alert to a receiver: Slack, Alertmanager, Healthchecks or CloudEvents.
     #[command(subcommand)]
     Notify(Action),
 }

@@ -9,13 +9,13 @@ use clap_complete::Shell;
 
 use super::cron::{self, CronCommand};
 use super::migration::{self, MigrationCommand};
-use super::{VERSION, completions, failed, next, on_runtime, parse, plugin_completion, program};
+use super::{VERSION, completions, failed, help, next, on_runtime, parse, plugin_completion, program};
 
 /// kubectl runs a program with this name to complete the plugin's arguments. Users create it as a link to this binary.
 const COMPLETER: &str = "kubectl_complete-cron";
 
 #[derive(Debug, Parser)]
-#[command(name = "kubectl-cron", version = VERSION.as_str(), max_term_width = 120)]
+#[command(name = "kubectl-cron", version = VERSION.as_str(), max_term_width = help::WIDTH)]
 #[command(about = "Inspect and operate Kubernetes and Volcano CronJobs")]
 #[command(after_help = "\
 Examples:
