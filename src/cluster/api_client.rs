@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
 use super::failure::{lease_timeout_failure, timeout_failure};
-use super::lanes::{Creating, Lanes, LoadSignal, Slot};
+use super::lanes::{Lanes, LoadSignal, Outstanding, Slot};
 use super::limit::{Concurrency, Limit};
 use super::metrics::RequestMetrics;
 use super::rate_limit::{RateLimit, RateLimiter};
@@ -164,11 +164,19 @@ impl ApiClient {
         self.inner.metrics.on_wait(stage, waited);
     }
 
+    /// Whether this client never has more than `requests` in flight.
+    pub(crate) fn sends_at_most(&self, requests: usize) -> bool {
+        self.inner.options.concurrency.max <= requests
+    }
+
     /// Begins a request. It is boxed, because the futures of a reconcile pass it on by value.
     pub(super) fn begin<'a>(&'a self, ticket: Ticket<'a>, handover: Option<&'a Handover>) -> Box<Pending<'a>> {
         let client = &*self.inner;
         let trace = RequestTrace::new(&client.clock, &client.metrics, &ticket);
-        Box::new(Pending { client, ticket, handover, trace })
+        let is_create = ticket.window.is_some_and(|window| window.kind().is_create());
+        let outstanding = client.lanes.add_outstanding(&ticket.namespace, is_create);
+        let ticket = Ticket { namespace_backlog: outstanding.earlier, ..ticket };
+        Box::new(Pending { client, ticket, handover, trace, _outstanding: outstanding })
     }
 }
 
@@ -178,12 +186,13 @@ pub(super) struct Pending<'a> {
     pub(super) ticket: Ticket<'a>,
     handover: Option<&'a Handover>,
     pub(super) trace: RequestTrace<'a>,
+    _outstanding: Outstanding,
 }
 
 impl<'a> Pending<'a> {
     /// See [`ApiClient::turn`].
     pub(super) async fn queue(self: Box<Self>, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
-        let Self { client, ticket, handover, trace } = &*self;
+        let Self { client, ticket, handover, trace, .. } = &*self;
         // The gate is checked before queueing too, so that a write that cannot be sent does not occupy a slot.
         client.pass_gate(is_write)?;
         let pass = handover.and_then(|handover| handover.take_for(ticket));
@@ -209,22 +218,17 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// What one attempt holds while it is in flight: its slot in the lanes and, if it needs one, its permit from the write
 /// window.
-type Admitted = (Slot, Option<Box<WindowPass>>);
-
-struct WindowPass {
-    permit: Permit,
-    _creating: Option<Creating>,
-}
+type Admitted = (Slot, Option<Box<Permit>>);
 
 /// Carries a permit of the write window from a write that is [ahead of](WindowUse::AheadOf) another to the next request
 /// of the same reconcile. If that is not the expected write, or there is none, the permit is released.
 #[derive(Default)]
-pub(crate) struct Handover(lock::Mutex<Option<Box<WindowPass>>>);
+pub(crate) struct Handover(lock::Mutex<Option<Box<Permit>>>);
 
 impl Handover {
-    fn take_for(&self, ticket: &Ticket<'_>) -> Option<Box<WindowPass>> {
-        let pass = self.0.lock().take()?;
-        (ticket.window == Some(WindowUse::Own(pass.permit.kind()))).then_some(pass)
+    fn take_for(&self, ticket: &Ticket<'_>) -> Option<Box<Permit>> {
+        let permit = self.0.lock().take()?;
+        (ticket.window == Some(WindowUse::Own(permit.kind()))).then_some(permit)
     }
 }
 
@@ -312,7 +316,7 @@ impl Inner {
         let permit = match ticket.window {
             Some(window) => {
                 trace.enter(Stage::WriteWindow);
-                Some(Box::pin(self.pass_window(window.kind(), ticket)).await)
+                Some(Box::new(Box::pin(self.window.enter(window.kind(), ticket)).await))
             }
             None => None,
         };
@@ -320,14 +324,9 @@ impl Inner {
     }
 
     /// Passes the lanes and the rate limit. Cancel safe.
-    async fn pass_lanes(
-        &self,
-        ticket: &Ticket<'_>,
-        trace: &RequestTrace<'_>,
-        permit: Option<Box<WindowPass>>,
-    ) -> Admitted {
+    async fn pass_lanes(&self, ticket: &Ticket<'_>, trace: &RequestTrace<'_>, permit: Option<Box<Permit>>) -> Admitted {
         // Other namespaces may be waiting for a scarce permit, so its holder skips the backlog of its own namespace.
-        let is_scarce = permit.as_ref().is_some_and(|pass| pass.permit.is_scarce());
+        let is_scarce = permit.as_ref().is_some_and(|permit| permit.is_scarce());
         let first = is_scarce.then(|| ticket.promoted(Class::First));
         let ticket = first.as_ref().unwrap_or(ticket);
         trace.enter(Stage::Lane);
@@ -340,11 +339,6 @@ impl Inner {
             }
             _ => (slot, permit),
         }
-    }
-
-    async fn pass_window(&self, kind: WriteKind, ticket: &Ticket<'_>) -> Box<WindowPass> {
-        let creating = kind.is_create().then(|| self.lanes.creating(&ticket.namespace));
-        Box::new(WindowPass { permit: self.window.enter(kind, ticket).await, _creating: creating })
     }
 
     /// Sends the request once. Then releases the slot and the permit, reporting what the response shows about the API
@@ -372,9 +366,9 @@ impl Inner {
         slot.finish(signal);
         let took = self.clock.mono().saturating_duration_since(begun);
         match (permit, ticket.window, handover) {
-            (Some(pass), Some(WindowUse::Own(_)), _) => pass.permit.finish(code, took),
-            (Some(pass), Some(WindowUse::AheadOf(_)), Some(handover)) if matches!(response, Ok(Ok(_))) => {
-                *handover.0.lock() = Some(pass)
+            (Some(permit), Some(WindowUse::Own(_)), _) => permit.finish(code, took),
+            (Some(permit), Some(WindowUse::AheadOf(_)), Some(handover)) if matches!(response, Ok(Ok(_))) => {
+                *handover.0.lock() = Some(permit)
             }
             _ => {}
         }

@@ -9,12 +9,13 @@
 //!   available.
 //! - A shared slot goes to the most urgent lane, then to the namespace with the fewest requests in flight, then to the
 //!   lowest [`Class`], then to the earliest arrival.
-//! - A reserved slot is granted in the same order, but only to a namespace that has fewer requests in flight than there
-//!   are free reserved slots. So a burst or hanging requests in one namespace never block the creates or status writes
-//!   of another. Only through these slots can a status write overtake a burst of creates.
-//! - While a namespace is [creating](Lanes::creating) Jobs or Pods, at most [`UPKEEP_BESIDE_CREATES`] of its requests
+//! - A reserved slot goes to the namespace with the fewest [`Outstanding`] requests, then in the same order. That
+//!   namespace must have fewer requests in flight than there are free reserved slots. So neither hanging requests in
+//!   one namespace nor a burst in hundreds block the requests of a namespace that has fewer outstanding. Only through
+//!   these slots can a status write overtake a burst of creates.
+//! - While a namespace has an outstanding create of a Job or Pod, at most [`UPKEEP_BESIDE_CREATES`] of its requests
 //!   that no run waits for are in flight.
-//! - Choosing the next request does not scan the queue: each tenant is indexed by its first waiting request only.
+//! - Choosing the next request skips only tenants that have requests in flight, however many are waiting.
 //! - A waiter can be dropped at any time without leaking a queue entry or a slot.
 
 use std::collections::BTreeMap;
@@ -58,10 +59,12 @@ struct State {
     shared: usize,
     /// The number of reserved slots in use.
     reserved: usize,
-    /// Exactly the tenants that are creating, or have a request in flight or waiting.
+    /// Exactly the tenants that have a request outstanding, in flight or waiting.
     tenants: BTreeMap<Arc<str>, Tenant>,
-    /// The tenants that have a request that may start, in the order in which they are served.
+    /// The tenants that have a request that may start, in the order in which they get a shared slot.
     queue: BTreeMap<QueueKey, Arc<str>>,
+    /// The same tenants, first by their number of outstanding requests.
+    reserve_queue: BTreeMap<(usize, QueueKey), Arc<str>>,
     /// The arrival number of the last request.
     arrivals: u64,
 }
@@ -70,15 +73,20 @@ struct State {
 struct Tenant {
     in_flight: usize,
     upkeep_in_flight: usize,
-    /// The number of its [`Creating`] values.
+    /// The number of its [`Outstanding`] values.
+    outstanding: usize,
+    /// How many of those stand for a create.
     creates: usize,
     waiting: BTreeMap<Rank, oneshot::Sender<Slot>>,
 }
 
-/// Stands for one create of a namespace, wherever it waits, until it has its response.
-pub(super) struct Creating {
+/// Stands for one request of a namespace, wherever it waits, until it has its response.
+pub(super) struct Outstanding {
     lanes: Arc<Lanes>,
     tenant: Arc<str>,
+    is_create: bool,
+    /// How many others the namespace had when this one began.
+    pub(super) earlier: usize,
 }
 
 /// A permit to have one request in flight. Dropping it releases the slot.
@@ -110,8 +118,8 @@ pub(crate) enum LoadSignal {
 impl Lanes {
     pub(crate) fn new(limit: Limit, metrics: LaneMetrics) -> Arc<Self> {
         metrics.limit.set(limit.current().try_into().unwrap_or(i64::MAX));
-        let (tenants, queue) = (BTreeMap::new(), BTreeMap::new());
-        let state = State { limit, shared: 0, reserved: 0, tenants, queue, arrivals: 0 };
+        let (tenants, queue, reserve_queue) = Default::default();
+        let state = State { limit, shared: 0, reserved: 0, tenants, queue, reserve_queue, arrivals: 0 };
         Arc::new(Self { state: Mutex::new(state), metrics })
     }
 
@@ -130,9 +138,13 @@ impl Lanes {
         }
     }
 
-    pub(super) fn creating(self: &Arc<Self>, tenant: &Arc<str>) -> Creating {
-        self.lock().update_tenant(tenant, |tenant| tenant.creates += 1);
-        Creating { lanes: self.clone(), tenant: tenant.clone() }
+    pub(super) fn add_outstanding(self: &Arc<Self>, tenant: &Arc<str>, is_create: bool) -> Outstanding {
+        let earlier = self.lock().update_tenant(tenant, |tenant| {
+            tenant.outstanding += 1;
+            tenant.creates += usize::from(is_create);
+            tenant.outstanding - 1
+        });
+        Outstanding { lanes: self.clone(), tenant: tenant.clone(), is_create, earlier }
     }
 
     fn enqueue<'a>(&'a self, ticket: &'a Ticket<'a>, granted: oneshot::Sender<Slot>) -> QueueEntry<'a> {
@@ -203,8 +215,11 @@ impl State {
     /// The first waiting tenant that has fewer requests in flight than there are free reserved slots.
     fn next_for_reserved_slot(&self) -> Option<(&QueueKey, &Arc<str>)> {
         let left = self.limit.reserved().saturating_sub(self.reserved);
-        let first_key = |lane: Lane, in_flight: usize| -> QueueKey { (lane, in_flight, Class::First, 0) };
-        Lane::ALL.into_iter().find_map(|lane| self.queue.range(first_key(lane, 0)..first_key(lane, left)).next())
+        if left == 0 {
+            return None;
+        }
+        let mut waiting = self.reserve_queue.iter().map(|((_, key), tenant)| (key, tenant));
+        waiting.find(|((_, in_flight, ..), _)| *in_flight < left)
     }
 
     /// The counter of the reserved or of the shared slots in use.
@@ -212,16 +227,18 @@ impl State {
         if reserved { &mut self.reserved } else { &mut self.shared }
     }
 
-    /// Applies `change` to a tenant, updates its position in `queue`, and removes the tenant if it is idle.
+    /// Applies `change` to a tenant, updates its position in both queues, and removes the tenant if it is idle.
     fn update_tenant<T>(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Tenant) -> T) -> T {
         let tenant = self.tenants.entry(name.clone()).or_default();
         if let Some(key) = tenant.queue_key() {
             self.queue.remove(&key);
+            self.reserve_queue.remove(&(tenant.outstanding, key));
         }
         let result = change(tenant);
         if let Some(key) = tenant.queue_key() {
             self.queue.insert(key, name.clone());
-        } else if tenant.in_flight == 0 && tenant.creates == 0 {
+            self.reserve_queue.insert((tenant.outstanding, key), name.clone());
+        } else if tenant.in_flight == 0 && tenant.outstanding == 0 {
             self.tenants.remove(name);
         }
         result
@@ -245,9 +262,12 @@ impl Tenant {
     }
 }
 
-impl Drop for Creating {
+impl Drop for Outstanding {
     fn drop(&mut self) {
-        self.lanes.lock().update_tenant(&self.tenant, |tenant| tenant.creates -= 1);
+        self.lanes.lock().update_tenant(&self.tenant, |tenant| {
+            tenant.outstanding -= 1;
+            tenant.creates -= usize::from(self.is_create);
+        });
         self.lanes.grant();
     }
 }

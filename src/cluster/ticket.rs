@@ -21,6 +21,8 @@ pub(crate) struct Ticket<'a> {
     pub(crate) has_deadline: bool,
     /// Set for a write that passes admission webhooks. `Objects` derives it from the request, unless it is set already.
     pub(crate) window: Option<WindowUse>,
+    /// How many requests its namespace had outstanding when this one began. The client sets it.
+    pub(crate) namespace_backlog: usize,
     /// The request is withdrawn if it is still queued at this time.
     pub(crate) send_by: Option<WallTime>,
     /// The request is withdrawn if this fails when its turn comes.
@@ -38,6 +40,7 @@ impl Ticket<'_> {
             needed: Needed::WithinAMinute,
             has_deadline: false,
             window: None,
+            namespace_backlog: 0,
             send_by: None,
             check: None,
         }
@@ -76,8 +79,6 @@ pub enum Lane {
 }
 
 impl Lane {
-    pub(super) const ALL: [Self; 5] = [Self::Create, Self::Status, Self::Delete, Self::Read, Self::Event];
-
     /// The value of the `lane` label in metrics.
     pub fn as_str(self) -> &'static str {
         match self {

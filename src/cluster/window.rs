@@ -20,6 +20,8 @@
 //! - A flow that has a run with a starting deadline, and no response faster than [`SLOW`], gets *extra* probes, until
 //!   the writes to Jobs and CronJobs hold [`DEADLINE_PROBES`]. Only busy or slow flows of Pods give up probes for them.
 //! - The flows of one namespace can hold all of those. An idle flow of another namespace then gets one more.
+//! - Every second probe goes to the idle flow whose namespace has the smallest backlog, so that a single run does not
+//!   wait for hundreds of busy namespaces. The rest go round, so that a busy one does not starve.
 //! - A timeout or a very slow response cancels the credits.
 
 mod credits;
@@ -116,6 +118,10 @@ struct Flows {
     waiting: BTreeMap<Position, Arc<str>>,
     /// Those of them that want an extra probe.
     with_deadline: BTreeMap<Position, Arc<str>>,
+    /// Those of them that are idle, by the backlog of their namespace.
+    idle_by_backlog: BTreeMap<(usize, Position), Arc<str>>,
+    /// Whether the last probe followed that order.
+    prefers_small_backlog: bool,
     credits: SharedCredits,
     /// The number of probes in flight, without the extra ones.
     probes: usize,
@@ -134,6 +140,8 @@ struct Flow {
     /// The flow's first request took much longer than those of other flows, and none has been fast since.
     lagging: bool,
     turn: FlowTurn,
+    /// The highest [`Ticket::namespace_backlog`] since the flow last had no waiting write.
+    backlog: usize,
     /// Until when the flow is remembered once it is idle.
     keep_until: Option<Instant>,
 }
@@ -236,7 +244,9 @@ impl State {
         self.kinds.entry(kind).or_default().update(&ticket.namespace, |flow, _| {
             if flow.waiting.is_empty() {
                 flow.turn = turn;
+                flow.backlog = 0;
             }
+            flow.backlog = flow.backlog.max(ticket.namespace_backlog);
             flow.waiting.insert(rank, sender);
         });
         rank
@@ -260,18 +270,21 @@ impl State {
 
     /// The flow that may send next. Only the given flow and its kind can have gained credits.
     fn next(&mut self, kind: WriteKind, namespace: &Arc<str>, now: Instant) -> Option<(WriteKind, Arc<str>, Source)> {
-        let Flows { flows, waiting, credits, .. } = self.kinds.get_mut(&kind)?;
-        if flows.get_mut(namespace).is_some_and(|flow| flow.credits.has_spare(now) && !flow.waiting.is_empty()) {
+        let of_kind = self.kinds.get_mut(&kind)?;
+        let changed = of_kind.flows.get_mut(namespace);
+        if changed.is_some_and(|flow| flow.credits.has_spare(now) && !flow.waiting.is_empty()) {
             return Some((kind, namespace.clone(), Source::Flow));
         }
-        if credits.earned.has_spare(now)
-            && let Some((_, idle)) = waiting.first_key_value().filter(|(position, _)| position.is_idle())
+        if of_kind.credits.earned.has_spare(now)
+            && let Some((_, idle)) = of_kind.waiting.first_key_value().filter(|(position, _)| position.is_idle())
         {
             return Some((kind, idle.clone(), Source::Kind));
         }
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.waiting.first_key_value()?, kind)));
-        let next = heads.filter(|((position, _), kind)| self.may_probe(**kind, position)).min();
-        if let Some(((_, namespace), kind)) = next.or_else(|| self.next_beside_sole_prober()) {
+        if let Some((_, &kind)) = heads.filter(|((position, _), kind)| self.may_probe(**kind, position)).min() {
+            return Some((kind, self.kinds.get_mut(&kind)?.next_prober()?, Source::Probe));
+        }
+        if let Some(((_, namespace), kind)) = self.next_beside_sole_prober() {
             return Some((*kind, namespace.clone(), Source::Probe));
         }
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.with_deadline.first_key_value()?, kind)));
@@ -365,25 +378,37 @@ impl State {
             }
         });
         // Unused shared credits would let the next namespaces, which may all be slow, start at once.
-        if !flows.waiting.first_key_value().is_some_and(|(position, _)| position.is_idle()) {
+        if flows.idle_by_backlog.is_empty() {
             flows.credits.earned.cancel();
         }
     }
 }
 
 impl Flows {
+    /// Chooses the flow that gets a probe. Shared credits never follow the backlog, because that order is not shuffled:
+    /// all namespaces behind one slow webhook may have the smallest.
+    fn next_prober(&mut self) -> Option<Arc<str>> {
+        self.prefers_small_backlog = !self.prefers_small_backlog;
+        let smallest = self.idle_by_backlog.values().next().filter(|_| self.prefers_small_backlog);
+        smallest.or(self.waiting.values().next()).cloned()
+    }
+
     /// Changes a flow and keeps its position among the waiting flows current.
     fn update<T>(&mut self, namespace: &Arc<str>, change: impl FnOnce(&mut Flow, &mut SharedCredits) -> T) -> T {
         let flow = self.flows.entry(namespace.clone()).or_default();
         if let Some(position) = flow.position(namespace) {
             self.waiting.remove(&position);
             self.with_deadline.remove(&position);
+            self.idle_by_backlog.remove(&(flow.backlog, position));
         }
         let result = change(flow, &mut self.credits);
         if let Some(position) = flow.position(namespace) {
             self.waiting.insert(position, namespace.clone());
             if flow.wants_extra_probe() {
                 self.with_deadline.insert(position, namespace.clone());
+            }
+            if position.is_idle() {
+                self.idle_by_backlog.insert((flow.backlog, position), namespace.clone());
             }
         }
         result

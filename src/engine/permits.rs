@@ -10,6 +10,8 @@
 //!   eighth, at least one, is reserved: a tenant gets one of those only if it holds fewer permits than are left.
 //!   Reconciles that hang in one namespace therefore neither block those of another nor force them to run one at a
 //!   time.
+//! - The only foreground reconcile of a tenant can *step aside* while it waits. It then counts for its tenant, but is
+//!   not in use. So the last reserved permit stays free for a tenant that holds none, even beside hundreds that wait.
 //! - Background permits are limited too. If none is free, a reconcile continues with its foreground permit until it
 //!   gets one. Fewer reconciles start in that case, but none fails.
 //! - Dropping a permit frees it, in whichever stage the reconcile ends.
@@ -43,6 +45,7 @@ struct Foreground {
 
 #[derive(Debug, Default)]
 struct InUse {
+    /// Without those that have stepped aside.
     total: usize,
     /// A tenant without a foreground permit has no entry.
     by_tenant: HashMap<u64, usize, FxBuildHasher>,
@@ -70,7 +73,7 @@ pub(super) struct Permit {
 enum Stage {
     /// `is_waiting` is set while the reconcile waits for a background permit.
     Foreground {
-        _permit: ForegroundPermit,
+        permit: ForegroundPermit,
         is_waiting: bool,
     },
     Background {
@@ -87,6 +90,7 @@ struct BackgroundPermit(Arc<Background>);
 struct ForegroundPermit {
     foreground: Arc<Foreground>,
     tenant: u64,
+    has_stepped_aside: bool,
 }
 
 impl Permits {
@@ -121,8 +125,8 @@ impl Permits {
         let mut in_use = self.foreground.lock();
         in_use.total += 1;
         *in_use.by_tenant.entry(tenant).or_default() += 1;
-        let permit = ForegroundPermit { foreground: self.foreground.clone(), tenant };
-        let stage = Arc::new(Mutex::new(Stage::Foreground { _permit: permit, is_waiting: false }));
+        let permit = ForegroundPermit { foreground: self.foreground.clone(), tenant, has_stepped_aside: false };
+        let stage = Arc::new(Mutex::new(Stage::Foreground { permit, is_waiting: false }));
         Permit { stage, background: self.background.clone() }
     }
 
@@ -133,6 +137,17 @@ impl Permits {
 }
 
 impl Permit {
+    /// Frees the foreground permit for other tenants, if it is the only one of its tenant.
+    pub(super) fn step_aside(&self) {
+        let Stage::Foreground { permit, .. } = &mut *self.stage.lock() else { return };
+        let mut in_use = permit.foreground.lock();
+        if !permit.has_stepped_aside && in_use.by_tenant.get(&permit.tenant) == Some(&1) {
+            permit.has_stepped_aside = true;
+            permit.foreground.wake_worker(&in_use);
+            in_use.total -= 1;
+        }
+    }
+
     /// Exchanges the foreground permit for a background permit, now or as soon as one is free. It does not wait.
     pub(super) fn move_to_background(&self) {
         let mut stage = self.stage.lock();
@@ -164,15 +179,20 @@ impl Foreground {
     fn lock(&self) -> MutexGuard<'_, InUse> {
         self.in_use.lock()
     }
+
+    /// Call this before `in_use` is lowered. Below the shared limit, no tenant waits.
+    fn wake_worker(&self, in_use: &InUse) {
+        if in_use.total >= self.shared {
+            self.freed.notify_one();
+        }
+    }
 }
 
 impl Drop for ForegroundPermit {
     fn drop(&mut self) {
         let mut in_use = self.foreground.lock();
-        if in_use.total >= self.foreground.shared {
-            self.foreground.freed.notify_one();
-        }
-        in_use.total -= 1;
+        self.foreground.wake_worker(&in_use);
+        in_use.total -= usize::from(!self.has_stepped_aside);
         if let Some(own) = in_use.by_tenant.get_mut(&self.tenant) {
             *own -= 1;
             if *own == 0 {
@@ -229,6 +249,18 @@ mod tests {
         let acquire_all = |tenant| -> Vec<Permit> { std::iter::from_fn(|| acquire(&permits, tenant)).collect() };
         let (busy_tenant, second, third) = (acquire_all(TENANT), acquire_all(2), acquire_all(3));
         assert_eq!([busy_tenant.len(), second.len(), third.len()], [64, 4, 2]);
+    }
+
+    #[test]
+    fn hundreds_of_waiting_tenants_leave_a_permit_for_one_more() {
+        let permits = Permits::new(64, 1);
+        let wait = |tenant| acquire(&permits, tenant).inspect(Permit::step_aside);
+        let waiting = Vec::from_iter((0..10).flat_map(|_| 0..400).filter_map(wait));
+        assert_eq!(waiting.len(), 400 + 71, "one of each tenant, and all permits but the last");
+        assert!(acquire(&permits, 400).is_some());
+        drop(waiting);
+        let in_use = permits.foreground.lock();
+        assert_eq!((in_use.total, in_use.by_tenant.len()), (0, 0));
     }
 
     #[test]

@@ -97,6 +97,12 @@ impl StepContext {
         self.permit.move_to_background();
     }
 
+    /// Declares that this reconcile waits for something urgent. Unless another one of its tenant runs in this shard, it
+    /// stops counting against the other tenants. Otherwise hundreds of waiting tenants would hold up every further one.
+    pub(crate) fn step_aside(&self) {
+        self.permit.step_aside();
+    }
+
     /// Declares that this reconcile has put off its work. [`Outcome::Done`] then leaves the key's backoff as it is,
     /// because what failed before has not been tried again.
     pub(crate) fn keep_backoff(&self) {

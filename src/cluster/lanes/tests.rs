@@ -34,11 +34,16 @@ fn poll<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
 fn check(lanes: &Lanes, in_flight: usize, waiting: usize) {
     let state = lanes.lock();
     let tenants = || state.tenants.values();
-    assert!(tenants().all(|tenant| tenant.in_flight > 0 || !tenant.waiting.is_empty()), "an idle tenant remains");
+    assert!(
+        tenants().all(|tenant| tenant.in_flight + tenant.outstanding + tenant.waiting.len() > 0),
+        "an idle tenant remains"
+    );
     assert_eq!((state.shared + state.reserved, tenants().map(|tenant| tenant.in_flight).sum()), (in_flight, in_flight));
     assert_eq!(tenants().map(|tenant| tenant.waiting.len()).sum::<usize>(), waiting);
     let firsts = state.tenants.iter().filter_map(|(name, tenant)| Some((tenant.queue_key()?, name.clone())));
     assert_eq!(state.queue, firsts.collect());
+    let by_outstanding = state.queue.iter().map(|(key, name)| ((state.tenants[name].outstanding, *key), name.clone()));
+    assert_eq!(state.reserve_queue, by_outstanding.collect());
     let has_few = |(_, in_flight, ..): &QueueKey| in_flight + state.reserved < state.limit.reserved();
     assert!(state.queue.is_empty() || state.shared >= state.limit.shared(), "a shared slot is idle");
     assert!(!state.queue.keys().any(has_few), "a reserved slot is idle");
@@ -179,6 +184,20 @@ async fn a_reserved_slot_goes_to_the_most_urgent_lane() {
 }
 
 #[tokio::test]
+async fn a_reserved_slot_goes_first_to_the_namespace_with_the_fewest_outstanding_requests() {
+    let (lanes, _slots) = during_a_burst().await;
+    let first = lanes.enter(&ticket(Lane::Read, "a")).await;
+    let _second = lanes.enter(&ticket(Lane::Read, "b")).await;
+    let (busy, quiet) = (ticket(Lane::Create, "busy"), ticket(Lane::Status, "quiet"));
+    let _outstanding = [&busy, &busy, &quiet].map(|ticket| lanes.add_outstanding(&ticket.namespace, false));
+    let (mut busy, mut quiet) = (Box::pin(lanes.enter(&busy)), Box::pin(lanes.enter(&quiet)));
+    assert!(poll(&mut busy).is_none() && poll(&mut quiet).is_none());
+    drop(first);
+    assert!(poll(&mut busy).is_none());
+    assert!(poll(&mut quiet).is_some());
+}
+
+#[tokio::test]
 async fn a_burst_above_a_lowered_limit_does_not_block_other_tenants() {
     let lanes = Lanes::new(Limit::new(Concurrency { start: 32, min: 16, max: 32 }), LaneMetrics::default());
     let mut burst = Vec::new();
@@ -247,7 +266,8 @@ fn any_op() -> impl proptest::strategy::Strategy<Value = Op> {
 }
 
 fn any_ticket(lane: u8, second: i64, tenant: u8) -> Ticket<'static> {
-    Ticket { namespace: format!("t{tenant}").into(), ..due(Lane::ALL[usize::from(lane)], second) }
+    let lanes = [Lane::Create, Lane::Status, Lane::Delete, Lane::Read, Lane::Event];
+    Ticket { namespace: format!("t{tenant}").into(), ..due(lanes[usize::from(lane)], second) }
 }
 
 proptest::proptest! {
@@ -262,7 +282,10 @@ proptest::proptest! {
             match op {
                 Op::Enter(lane, second, tenant) => {
                     let (lanes, ticket) = (lanes.clone(), any_ticket(lane, second, tenant));
-                    waiting.push(Box::pin(async move { lanes.enter(&ticket).await }));
+                    waiting.push(Box::pin(async move {
+                        let _outstanding = lanes.add_outstanding(&ticket.namespace, false);
+                        lanes.enter(&ticket).await
+                    }));
                 }
                 Op::Cancel(index) if !waiting.is_empty() => drop(waiting.swap_remove(index % waiting.len())),
                 Op::Finish(index, signal) if !held.is_empty() => {

@@ -41,8 +41,10 @@ async fn burst(
     namespaces: impl Iterator<Item = usize> + Clone,
 ) -> (Duration, Duration) {
     let start = window.clock.mono();
+    let namespace_count = namespaces.clone().collect::<BTreeSet<_>>().len();
     let writes = namespaces.cycle().take(count).map(async |namespace| {
-        let ticket = Ticket { has_deadline, ..Ticket::new("test", namespace.to_string().into(), Lane::Create) };
+        let ticket = Ticket::new("test", namespace.to_string().into(), Lane::Create);
+        let ticket = Ticket { has_deadline, namespace_backlog: count / namespace_count - 1, ..ticket };
         let permit = window.enter(kind, &ticket).await;
         let sent = window.clock.mono();
         let _worker = webhook.workers.acquire().await;
@@ -131,6 +133,24 @@ async fn a_serial_webhook_for_some_namespaces_never_times_out() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_serial_webhook_for_the_smallest_or_the_largest_namespaces_never_times_out() {
+    for (fast_writes, slow_writes) in [(5, 1), (1, 5)] {
+        for fast_ms in [2, 20, 100] {
+            let (window, fast, serial) = (window(), webhook(64, fast_ms), webhook(1, 1000));
+            let both = async |webhook, writes, namespaces: std::ops::Range<usize>| {
+                let [jobs, pods] = [JOBS, PODS]
+                    .map(|kind| burst(&window, kind, webhook, writes * namespaces.len(), namespaces.clone()));
+                let (jobs, pods) = tokio::join!(biased; jobs, pods);
+                jobs.0.max(pods.0)
+            };
+            let (_, latency) =
+                tokio::join!(biased; both(&fast, fast_writes, 0..400), both(&serial, slow_writes, 400..420));
+            assert!(latency < WEBHOOK_TIMEOUT, "{slow_writes} writes each, beside {fast_ms} ms: {latency:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn slow_namespaces_that_follow_a_burst_inherit_no_credits() {
     for creates in [JOBS, JOBS_WITH_DEADLINE] {
         let window = window();
@@ -188,6 +208,30 @@ async fn namespaces_that_are_known_to_hang_delay_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_single_write_does_not_wait_for_hundreds_of_busy_namespaces() {
+    let (window, server) = (window(), webhook(1, 10));
+    let single = async |after_s, namespace| {
+        sleep(Duration::from_secs(after_s)).await;
+        burst(&window, JOBS, &server, 1, namespace..namespace + 1).await.1
+    };
+    let (_, first, later) =
+        tokio::join!(biased; burst(&window, JOBS, &server, 4000, 0..400), single(0, 400), single(10, 401));
+    assert!(first.max(later) < Duration::from_secs(1), "{first:?} {later:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn single_writes_that_overload_a_webhook_do_not_starve_a_busy_namespace() {
+    let (window, serial) = (window(), webhook(1, 500));
+    let single = async |namespace: usize| {
+        sleep(Duration::from_millis(400) * u32::try_from(namespace).unwrap()).await;
+        burst(&window, JOBS, &serial, 1, namespace..namespace + 1).await
+    };
+    let ((_, total), _) =
+        tokio::join!(biased; burst(&window, JOBS, &serial, 10, 0..1), join_all((1..1000).map(single)));
+    assert!(total < Duration::from_secs(200), "the single writes go on for 500 s: {total:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn cancelled_writes_leave_no_permit_or_flow_behind() {
     for creates in [JOBS, JOBS_WITH_DEADLINE] {
         let window = window();
@@ -195,8 +239,9 @@ async fn cancelled_writes_leave_no_permit_or_flow_behind() {
         sleep(SLOW_FOR).await;
         let mut state = window.lock();
         state.sweep(window.clock.mono());
-        let Flows { flows, waiting, with_deadline, credits, probes, extra_probes } = &state.kinds[&creates.0];
-        assert_eq!((with_deadline.len(), *extra_probes), (0, 0));
+        let Flows { flows, waiting, with_deadline, idle_by_backlog, credits, probes, extra_probes, .. } =
+            &state.kinds[&creates.0];
+        assert_eq!((with_deadline.len(), idle_by_backlog.len(), *extra_probes), (0, 0, 0));
         assert_eq!((*probes, flows.len(), waiting.len(), credits.earned.used), (0, 0, 0, 0));
         assert_eq!(window.metrics.queued(Lane::Create).get(), 0);
     }

@@ -71,6 +71,7 @@ impl Calls {
             needed: priority.needed,
             has_deadline: priority.has_deadline,
             window: priority.precedes_create.then_some(WindowUse::AheadOf(WriteKind::CreateJob(self.flavor))),
+            namespace_backlog: 0,
             send_by: priority.send_by,
             check,
         }

@@ -30,6 +30,8 @@ impl Shared {
         if !priority.is_urgent() {
             // No run waits for this request, so another reconcile may take the worker.
             engine.give_way();
+        } else if !self.workers_limit_requests {
+            engine.step_aside();
         }
         match priority.expiry {
             None => self.calls.perform(request, &priority, Some(&stands), handover).await,

@@ -75,6 +75,8 @@ impl BatchJobs {
                     // Jobs could not even queue the creation of their Pods.
                     if matches!(calls[..], [Call::PatchStatus { .. }]) {
                         context.give_way();
+                    } else if !self.shared.workers_limit_requests {
+                        context.step_aside();
                     }
                     self.perform_all(sender, job, &calls, &mut reconcile).await;
                 }
