@@ -1,5 +1,6 @@
 //! The order of the Jobs that wait for one scheduler. Namespaces take turns, and in each the Job that has waited
 //! longest goes first. A namespace sits out one round for each Pod of its last turn, so all get equally many Pods.
+//! One that has had no recent turn joins the previous round, so that a single run does not wait for hundreds of others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,7 +43,7 @@ impl Rotation {
         let (ticket, round) = ((since, self.arrivals), self.round);
         self.update(&key.namespace, |namespace| {
             if namespace.jobs.is_empty() {
-                namespace.next_round = namespace.next_round.max(round);
+                namespace.next_round = namespace.next_round.max(round.saturating_sub(1));
             }
             namespace.jobs.insert(ticket, (key.clone(), wanted));
         });

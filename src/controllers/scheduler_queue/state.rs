@@ -17,6 +17,9 @@ const COUNTED_FOR: Duration = Duration::from_secs(10);
 /// A namespace with this many stalled turns gets no more. Behind a webhook that hangs, its Jobs would otherwise collect
 /// turns, and flood the scheduler afterwards. The write window sends no more creates than this to such a webhook.
 const MOST_STALLED: usize = 4;
+/// With this many stalled turns in all, a namespace that has one gets no more. Behind a busy API server, hundreds of
+/// namespaces would otherwise collect four each, and flood the scheduler together.
+const MOST_STALLED_IN_ALL: usize = 128;
 
 /// What the watch shows of a Pod.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,11 +71,13 @@ struct Load {
     /// The Pods that are unhandled, or whose turn is not stalled.
     counted: usize,
     stalled_turns: FxHashMap<Arc<str>, usize>,
+    all_stalled_turns: usize,
 }
 
 impl Load {
     fn serves(&self, namespace: &str) -> bool {
-        self.stalled_turns.get(namespace).is_none_or(|turns| *turns < MOST_STALLED)
+        let has_room = |turns: &usize| *turns < MOST_STALLED && self.all_stalled_turns < MOST_STALLED_IN_ALL;
+        self.stalled_turns.get(namespace).is_none_or(has_room)
     }
 }
 
@@ -220,12 +225,13 @@ impl State {
 
 impl Scheduler {
     fn load(&self, now: Instant) -> Load {
-        let mut load = Load { counted: self.unhandled_pods, stalled_turns: FxHashMap::default() };
+        let mut load = Load { counted: self.unhandled_pods, stalled_turns: FxHashMap::default(), all_stalled_turns: 0 };
         for (key, turn) in self.turns.iter().filter(|(_, turn)| turn.pods > 0) {
             if now < turn.began + STALLED_AFTER {
                 load.counted += turn.pods;
             } else {
                 *load.stalled_turns.entry(key.namespace.clone()).or_default() += 1;
+                load.all_stalled_turns += 1;
             }
         }
         load

@@ -139,6 +139,31 @@ fn namespaces_get_equally_many_pods_however_wide_their_jobs_are() {
 }
 
 #[test]
+fn a_single_run_goes_before_hundreds_of_busy_namespaces() {
+    let mut model = Model::new(20, 5);
+    (0..400).for_each(|number| model.add_jobs(&format!("busy-{number}"), 10, 1));
+    model.pass(10);
+    model.add_jobs("single", 1, 1);
+    model.pass(1);
+    assert!(model.created.iter().any(|namespace| &**namespace == "single"));
+}
+
+#[test]
+fn hundreds_of_stalled_namespaces_get_one_turn_each_and_keep_no_other_from_its_own() {
+    let (mut state, start) = (State::default(), Clock::system().mono());
+    let scheduler: Arc<str> = "default-scheduler".into();
+    for number in 0..4000 {
+        let key = ObjectKey::new((number % 400).to_string(), number.to_string());
+        state.wait(&key, &scheduler, 1, WallTime::UNIX_EPOCH + Duration::from_secs(number), start);
+    }
+    let after = |seconds| start + Duration::from_secs(seconds);
+    (0..100).for_each(|second| state.advance(after(second)));
+    let turns = state.take_called().len();
+    assert!((400..500).contains(&turns), "those of the first two seconds come on top: {turns}");
+    assert_eq!(state.take_turn(&ObjectKey::new("healthy", "job"), &scheduler, 1, after(100)), 1);
+}
+
+#[test]
 fn pods_that_the_scheduler_never_handles_slow_the_others_for_ten_seconds() {
     let mut model = Model::new(20, 5);
     model.add_jobs("gang", 40, 1);
