@@ -107,6 +107,8 @@ struct State {
     /// The number of probes in flight, for each namespace that has any.
     probes_by_namespace: BTreeMap<Arc<str>, usize>,
     last_turn: FlowTurn,
+    /// Whether it was the turn of the smallest backlog at the last probe.
+    prefers_small_backlog: bool,
     next_sweep: Option<Instant>,
 }
 
@@ -118,10 +120,8 @@ struct Flows {
     waiting: BTreeMap<Position, Arc<str>>,
     /// Those of them that want an extra probe.
     with_deadline: BTreeMap<Position, Arc<str>>,
-    /// Those of them that are idle, by the backlog of their namespace.
-    idle_by_backlog: BTreeMap<(usize, Position), Arc<str>>,
-    /// Whether the last probe followed that order.
-    prefers_small_backlog: bool,
+    /// Those of them that are idle, by lane and the backlog of their namespace.
+    idle_by_backlog: BTreeMap<(Lane, usize, Position), Arc<str>>,
     credits: SharedCredits,
     /// The number of probes in flight, without the extra ones.
     probes: usize,
@@ -270,26 +270,42 @@ impl State {
 
     /// The flow that may send next. Only the given flow and its kind can have gained credits.
     fn next(&mut self, kind: WriteKind, namespace: &Arc<str>, now: Instant) -> Option<(WriteKind, Arc<str>, Source)> {
-        let of_kind = self.kinds.get_mut(&kind)?;
-        let changed = of_kind.flows.get_mut(namespace);
-        if changed.is_some_and(|flow| flow.credits.has_spare(now) && !flow.waiting.is_empty()) {
+        let Flows { flows, waiting, credits, .. } = self.kinds.get_mut(&kind)?;
+        if flows.get_mut(namespace).is_some_and(|flow| flow.credits.has_spare(now) && !flow.waiting.is_empty()) {
             return Some((kind, namespace.clone(), Source::Flow));
         }
-        if of_kind.credits.earned.has_spare(now)
-            && let Some((_, idle)) = of_kind.waiting.first_key_value().filter(|(position, _)| position.is_idle())
+        if credits.earned.has_spare(now)
+            && let Some((_, idle)) = waiting.first_key_value().filter(|(position, _)| position.is_idle())
         {
             return Some((kind, idle.clone(), Source::Kind));
         }
-        let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.waiting.first_key_value()?, kind)));
-        if let Some((_, &kind)) = heads.filter(|((position, _), kind)| self.may_probe(**kind, position)).min() {
-            return Some((kind, self.kinds.get_mut(&kind)?.next_prober()?, Source::Probe));
-        }
-        if let Some(((_, namespace), kind)) = self.next_beside_sole_prober() {
-            return Some((*kind, namespace.clone(), Source::Probe));
+        if let Some((kind, namespace)) = self.next_prober() {
+            return Some((kind, namespace, Source::Probe));
         }
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.with_deadline.first_key_value()?, kind)));
         let ((_, namespace), kind) = heads.filter(|(_, kind)| self.leaves_reserve(**kind)).min()?;
         Some((*kind, namespace.clone(), Source::ExtraProbe))
+    }
+
+    /// The flow that gets a probe, if one is free. Only probes follow the backlog. Shared credits keep the shuffled
+    /// order, because all namespaces behind one slow webhook may have the smallest.
+    fn next_prober(&mut self) -> Option<(WriteKind, Arc<str>)> {
+        let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.waiting.first_key_value()?, kind)));
+        let next = heads.filter(|((position, _), kind)| self.may_probe(**kind, position)).min();
+        let ((_, namespace), kind) = next.or_else(|| self.next_beside_sole_prober())?;
+        let in_turn = (*kind, namespace.clone());
+
+        self.prefers_small_backlog = !self.prefers_small_backlog;
+        if self.prefers_small_backlog { self.smallest_prober().or(Some(in_turn)) } else { Some(in_turn) }
+    }
+
+    /// The idle flow of any kind whose namespace has the smallest backlog, among those for which a probe is free.
+    fn smallest_prober(&self) -> Option<(WriteKind, Arc<str>)> {
+        let heads =
+            self.kinds.iter().filter_map(|(kind, flows)| Some((flows.idle_by_backlog.first_key_value()?, kind)));
+        let ((_, namespace), kind) =
+            heads.filter(|(((.., position), _), kind)| self.may_probe(**kind, position)).min()?;
+        Some((*kind, namespace.clone()))
     }
 
     /// If one namespace holds all probes, the first idle flow of any other.
@@ -385,21 +401,13 @@ impl State {
 }
 
 impl Flows {
-    /// Chooses the flow that gets a probe. Shared credits never follow the backlog, because that order is not shuffled:
-    /// all namespaces behind one slow webhook may have the smallest.
-    fn next_prober(&mut self) -> Option<Arc<str>> {
-        self.prefers_small_backlog = !self.prefers_small_backlog;
-        let smallest = self.idle_by_backlog.values().next().filter(|_| self.prefers_small_backlog);
-        smallest.or(self.waiting.values().next()).cloned()
-    }
-
     /// Changes a flow and keeps its position among the waiting flows current.
     fn update<T>(&mut self, namespace: &Arc<str>, change: impl FnOnce(&mut Flow, &mut SharedCredits) -> T) -> T {
         let flow = self.flows.entry(namespace.clone()).or_default();
         if let Some(position) = flow.position(namespace) {
             self.waiting.remove(&position);
             self.with_deadline.remove(&position);
-            self.idle_by_backlog.remove(&(flow.backlog, position));
+            self.idle_by_backlog.remove(&(position.lane, flow.backlog, position));
         }
         let result = change(flow, &mut self.credits);
         if let Some(position) = flow.position(namespace) {
@@ -408,7 +416,7 @@ impl Flows {
                 self.with_deadline.insert(position, namespace.clone());
             }
             if position.is_idle() {
-                self.idle_by_backlog.insert((flow.backlog, position), namespace.clone());
+                self.idle_by_backlog.insert((position.lane, flow.backlog, position), namespace.clone());
             }
         }
         result

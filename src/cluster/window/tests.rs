@@ -209,14 +209,16 @@ async fn namespaces_that_are_known_to_hang_delay_no_other() {
 
 #[tokio::test(start_paused = true)]
 async fn a_single_write_does_not_wait_for_hundreds_of_busy_namespaces() {
-    let (window, server) = (window(), webhook(1, 10));
-    let single = async |after_s, namespace| {
-        sleep(Duration::from_secs(after_s)).await;
-        burst(&window, JOBS, &server, 1, namespace..namespace + 1).await.1
-    };
-    let (_, first, later) =
-        tokio::join!(biased; burst(&window, JOBS, &server, 4000, 0..400), single(0, 400), single(10, 401));
-    assert!(first.max(later) < Duration::from_secs(1), "{first:?} {later:?}");
+    for busy in [JOBS, (WriteKind::DeleteJob(Flavor::Kubernetes), false)] {
+        let (window, server) = (window(), webhook(1, 10));
+        let single = async |after_s, namespace| {
+            sleep(Duration::from_secs(after_s)).await;
+            burst(&window, JOBS, &server, 1, namespace..namespace + 1).await.1
+        };
+        let (_, first, later) =
+            tokio::join!(biased; burst(&window, busy, &server, 4000, 0..400), single(0, 400), single(10, 401));
+        assert!(first.max(later) < Duration::from_secs(1), "{busy:?}: {first:?} {later:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -239,7 +241,7 @@ async fn cancelled_writes_leave_no_permit_or_flow_behind() {
         sleep(SLOW_FOR).await;
         let mut state = window.lock();
         state.sweep(window.clock.mono());
-        let Flows { flows, waiting, with_deadline, idle_by_backlog, credits, probes, extra_probes, .. } =
+        let Flows { flows, waiting, with_deadline, idle_by_backlog, credits, probes, extra_probes } =
             &state.kinds[&creates.0];
         assert_eq!((with_deadline.len(), idle_by_backlog.len(), *extra_probes), (0, 0, 0));
         assert_eq!((*probes, flows.len(), waiting.len(), credits.earned.used), (0, 0, 0, 0));
