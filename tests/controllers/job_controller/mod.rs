@@ -8,6 +8,7 @@ mod deadlines;
 mod held;
 mod indexed;
 mod lifecycle;
+mod midnight;
 mod nodes;
 mod policies;
 mod queues;

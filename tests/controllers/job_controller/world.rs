@@ -46,6 +46,7 @@ pub(crate) struct World {
     /// For controllers that are started from now on.
     pub(crate) options: Options,
     pub(crate) run_options: RunOptions,
+    pub(crate) client: kube::Client,
     pub(crate) client_options: ApiClientOptions,
     pub(crate) election: Option<Election>,
     pub(crate) registry: Registry,
@@ -77,6 +78,7 @@ impl World {
         let options = Options { mandate: Mandate::all(OURS), ..Options::default() };
         let mut world = Self {
             _fault_guard: FaultGuard::new(&sandbox),
+            client: sandbox.client(),
             sandbox,
             clock,
             options,
@@ -116,7 +118,7 @@ impl World {
     }
 
     pub(crate) fn start_these(&mut self, controllers: &[&Registration]) {
-        let mut setup = default_setup(self.sandbox.client(), self.clock.clone(), 11);
+        let mut setup = default_setup(self.client.clone(), self.clock.clone(), 11);
         setup.client_options = self.client_options.clone();
         setup.election = self.election.clone();
         self.registry = setup.registry.clone();
