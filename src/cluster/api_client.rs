@@ -164,11 +164,6 @@ impl ApiClient {
         self.inner.metrics.on_wait(stage, waited);
     }
 
-    /// Whether this client never has more than `requests` in flight.
-    pub(crate) fn sends_at_most(&self, requests: usize) -> bool {
-        self.inner.options.concurrency.max <= requests
-    }
-
     /// Begins a request. It is boxed, because the futures of a reconcile pass it on by value.
     pub(super) fn begin<'a>(&'a self, ticket: Ticket<'a>, handover: Option<&'a Handover>) -> Box<Pending<'a>> {
         let client = &*self.inner;

@@ -24,6 +24,10 @@ use tokio::sync::Notify;
 
 use crate::util::lock::Mutex;
 
+/// With fewer permits than this in all shards together, no reconcile steps aside. The API client can have this many
+/// requests in flight, so a lower number is the user's limit on the runs that start at once.
+const EXACT_BELOW: usize = 96;
+
 /// The permits of one shard. Only the shard's worker acquires them. Clones share them.
 #[derive(Clone, Debug)]
 pub(super) struct Permits {
@@ -38,6 +42,8 @@ struct Foreground {
     shared: usize,
     /// The number of additional permits for tenants that hold few.
     reserved: usize,
+    /// Whether a reconcile counts even while it waits.
+    is_exact: bool,
     in_use: Mutex<InUse>,
     /// Notifies the worker when a tenant that was not admitted may be admitted now.
     freed: Notify,
@@ -94,15 +100,21 @@ struct ForegroundPermit {
 }
 
 impl Permits {
-    /// Creates `foreground` shared permits (at least one) plus their reserve, and `background` permits.
-    pub(super) fn new(foreground: usize, background: usize) -> Self {
-        let shared = foreground.max(1);
-        let foreground =
-            Foreground { shared, reserved: (shared / 8).max(1), in_use: Mutex::default(), freed: Notify::new() };
+    /// Creates one shard's part of `foreground` shared permits (at least one) plus their reserve, and of `background`
+    /// permits.
+    pub(super) fn for_one_of(shards: usize, foreground: usize, background: usize) -> Self {
+        let shared = foreground.div_ceil(shards).max(1);
+        let foreground = Foreground {
+            shared,
+            reserved: (shared / 8).max(1),
+            is_exact: foreground < EXACT_BELOW,
+            in_use: Mutex::default(),
+            freed: Notify::new(),
+        };
         Self {
             foreground: Arc::new(foreground),
             background: Arc::new(Background(Mutex::new(BackgroundState {
-                free: background,
+                free: background.div_ceil(shards),
                 waiters: VecDeque::new(),
             }))),
         }
@@ -141,7 +153,8 @@ impl Permit {
     pub(super) fn step_aside(&self) {
         let Stage::Foreground { permit, .. } = &mut *self.stage.lock() else { return };
         let mut in_use = permit.foreground.lock();
-        if !permit.has_stepped_aside && in_use.by_tenant.get(&permit.tenant) == Some(&1) {
+        let is_only_one = in_use.by_tenant.get(&permit.tenant) == Some(&1);
+        if is_only_one && !permit.has_stepped_aside && !permit.foreground.is_exact {
             permit.has_stepped_aside = true;
             permit.foreground.wake_worker(&in_use);
             in_use.total -= 1;
@@ -216,7 +229,7 @@ mod tests {
 
     #[test]
     fn moving_to_the_background_frees_the_foreground_permit_once_a_background_permit_is_free() {
-        let permits = Permits::new(1, 1);
+        let permits = Permits::for_one_of(1, 1, 1);
         let first = acquire(&permits, TENANT).expect("no permit is in use");
         assert!(acquire(&permits, TENANT).is_none());
         first.move_to_background();
@@ -233,7 +246,7 @@ mod tests {
 
     #[test]
     fn dropping_a_permit_frees_it_in_either_stage() {
-        let permits = Permits::new(1, 1);
+        let permits = Permits::for_one_of(1, 1, 1);
         drop(acquire(&permits, TENANT));
         let moved = acquire(&permits, TENANT).expect("the first has ended");
         moved.move_to_background();
@@ -245,7 +258,7 @@ mod tests {
 
     #[test]
     fn beside_a_busy_tenant_each_other_tenant_gets_half_of_the_remaining_reserve() {
-        let permits = Permits::new(64, 1);
+        let permits = Permits::for_one_of(1, 64, 1);
         let acquire_all = |tenant| -> Vec<Permit> { std::iter::from_fn(|| acquire(&permits, tenant)).collect() };
         let (busy_tenant, second, third) = (acquire_all(TENANT), acquire_all(2), acquire_all(3));
         assert_eq!([busy_tenant.len(), second.len(), third.len()], [64, 4, 2]);
@@ -253,7 +266,7 @@ mod tests {
 
     #[test]
     fn hundreds_of_waiting_tenants_leave_a_permit_for_one_more() {
-        let permits = Permits::new(64, 1);
+        let permits = Permits::for_one_of(4, 256, 1);
         let wait = |tenant| acquire(&permits, tenant).inspect(Permit::step_aside);
         let waiting = Vec::from_iter((0..10).flat_map(|_| 0..400).filter_map(wait));
         assert_eq!(waiting.len(), 400 + 71, "one of each tenant, and all permits but the last");
@@ -264,8 +277,16 @@ mod tests {
     }
 
     #[test]
+    fn a_low_limit_also_counts_the_reconciles_that_wait() {
+        let permits = Permits::for_one_of(1, 64, 1);
+        let waiting =
+            Vec::from_iter((0..400).filter_map(|tenant| acquire(&permits, tenant).inspect(Permit::step_aside)));
+        assert_eq!(waiting.len(), 64 + 8);
+    }
+
+    #[test]
     fn an_additional_eighth_is_reserved_for_tenants_without_a_foreground_permit() {
-        let permits = Permits::new(16, 1);
+        let permits = Permits::for_one_of(1, 16, 1);
         let busy_tenant: Vec<_> = std::iter::from_fn(|| acquire(&permits, TENANT)).collect();
         assert_eq!(busy_tenant.len(), 16);
         let second = acquire(&permits, 2).expect("the tenant has no permit");

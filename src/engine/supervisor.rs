@@ -157,7 +157,7 @@ impl<K: Reconciler> Supervisor<K> {
             actors: Actors::new(metrics.clone()),
             queues: (0..shards).map(queue).collect(),
             permits: (0..shards)
-                .map(|_| Permits::new(concurrent_steps.div_ceil(shards), MAX_BACKGROUND_RECONCILES.div_ceil(shards)))
+                .map(|_| Permits::for_one_of(shards, concurrent_steps, MAX_BACKGROUND_RECONCILES))
                 .collect(),
             metrics,
             phase: Latest::new(Phase::Syncing),

@@ -78,7 +78,6 @@ impl CronJobController {
             backlogs: (flavor == Flavor::Kubernetes).then(|| deps.backlogs.clone()),
             probed: AtomicBool::new(false),
             calls: Calls::new(deps.api.clone(), flavor, ManagedBy::new(flavor, options, &deps.run_options)),
-            workers_limit_requests: !deps.api.sends_at_most(options.concurrent_syncs),
             permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor, deps.namespace.clone()),
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),

@@ -30,7 +30,7 @@ impl Shared {
         if !priority.is_urgent() {
             // No run waits for this request, so another reconcile may take the worker.
             engine.give_way();
-        } else if !self.workers_limit_requests {
+        } else {
             engine.step_aside();
         }
         match priority.expiry {

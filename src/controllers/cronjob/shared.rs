@@ -42,9 +42,6 @@ pub(super) struct Shared {
     /// The state of pools and `after` chains, shared with the controller of the other API.
     pub(super) table: Arc<Table>,
     pub(super) calls: Calls,
-    /// Whether there are fewer workers than the client can have requests in flight. Their number is then the user's
-    /// limit on those requests, so no reconcile steps aside.
-    pub(super) workers_limit_requests: bool,
     pub(super) permissions: Permissions,
     pub(super) reporter: Reporter,
     pub(super) clock: Clock,

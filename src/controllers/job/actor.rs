@@ -75,7 +75,7 @@ impl BatchJobs {
                     // Jobs could not even queue the creation of their Pods.
                     if matches!(calls[..], [Call::PatchStatus { .. }]) {
                         context.give_way();
-                    } else if !self.shared.workers_limit_requests {
+                    } else {
                         context.step_aside();
                     }
                     self.perform_all(sender, job, &calls, &mut reconcile).await;

@@ -54,7 +54,6 @@ impl JobController {
             jobs: deps.caches.batch_jobs(),
             pods: deps.caches.pods(),
             calls: Calls::new(deps.api.clone()),
-            workers_limit_requests: !deps.api.sends_at_most(options.concurrent_job_syncs),
             reporter: Reporter::new(name, deps),
             clock: deps.clock.clone(),
             created: deps.created_jobs.clone(),

@@ -19,9 +19,6 @@ pub(super) struct Shared {
     pub(super) jobs: JobView,
     pub(super) pods: PodView,
     pub(super) calls: Calls,
-    /// Whether there are fewer workers than the client can have requests in flight. Their number is then the user's
-    /// limit on those requests, so no reconcile steps aside.
-    pub(super) workers_limit_requests: bool,
     pub(super) reporter: Reporter,
     pub(super) clock: Clock,
     pub(super) created: CreatedJobs,

@@ -209,7 +209,7 @@ impl Fixture {
 
     /// A permit for a reconcile that the test runs directly, without a worker.
     fn permit(&self) -> Permit {
-        Permits::new(1, 0).acquire(0)
+        Permits::for_one_of(1, 1, 0).acquire(0)
     }
 
     /// A due time this many seconds after noon.
