@@ -31,7 +31,7 @@ controllers:
   jobController: "marked"
   # The spec.managedBy value that assigns a Job to kubernetes-job
   jobControllerName: "cronjob-controller.dev/job-controller"
-  # spec.managedBy to set on the Jobs of batch/v1 CronJobs, unless the template sets it. Default: unset, which selects the built-in Job controller
+  # spec.managedBy to set on the Jobs of batch/v1 CronJobs, unless the template sets it or the CronJob is left to the built-in Job controller. Default: unset, which selects that controller
   # jobManagedBy:
   # Namespaces to watch, comma-separated. Roles in these namespaces are sufficient. Default: all namespaces
   # namespaces:

@@ -45,8 +45,8 @@ pub struct ControllerArgs {
     #[arg(long, value_name = "ZONE", value_parser = parse_zone)]
     pub default_time_zone: Option<Zone>,
 
-    /// spec.managedBy to set on the Jobs of batch/v1 CronJobs, unless the template sets it. Default: unset, which
-    /// selects the built-in Job controller.
+    /// spec.managedBy to set on the Jobs of batch/v1 CronJobs, unless the template sets it or the CronJob is left to
+    /// the built-in Job controller. Default: unset, which selects that controller.
     #[arg(long, value_name = "NAME", value_parser = parse_manager)]
     pub job_managed_by: Option<Arc<str>>,
 

@@ -66,7 +66,11 @@ impl RunMetrics {
     pub(crate) fn register(registry: &mut Registry, clock: Clock, limit: usize) -> Self {
         let metrics =
             Self { outcomes: Family::default(), failures: Family::default(), gauges: Arc::default(), limit, clock };
-        registry.register("cron_run_outcomes", "Runs by final outcome; each counts once", metrics.outcomes.clone());
+        registry.register(
+            "cron_run_outcomes",
+            "Runs by final outcome; each counts once, but a crash can repeat a count",
+            metrics.outcomes.clone(),
+        );
         registry.register(
             "cron_run_failures",
             "Runs that failed, timed out or were replaced, by cause",
