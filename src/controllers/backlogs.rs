@@ -8,7 +8,7 @@ use std::sync::{Arc, MutexGuard, OnceLock};
 
 use rustc_hash::FxBuildHasher;
 
-use crate::model::{Job, ObjectKey, WallTime};
+use crate::model::{Job, LONGEST_YIELD, ObjectKey, WallTime};
 use crate::util::lock::Mutex;
 
 /// What the backlogs need from the controller of `batch/v1` CronJobs.
@@ -125,6 +125,13 @@ impl Backlogs {
 }
 
 impl PendingReconcile {
+    /// When the change that has queued this reconcile has yielded long enough. The time that the Job's previous
+    /// reconcile has spent yielding since then counts, so that the end of a Job does not wait twice.
+    pub(super) fn overdue_at(&self) -> WallTime {
+        let (queued_at, _) = self.entry;
+        queued_at + LONGEST_YIELD
+    }
+
     /// When the run that follows this Job is due.
     pub(super) fn needed_at(&self) -> Option<WallTime> {
         self.backlogs.scheduler.get()?.next_run(&self.cronjob, self.job_started)

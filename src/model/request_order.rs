@@ -1,6 +1,11 @@
 //! The order of a namespace's API requests. A reconcile chooses these values, and the client queues by them.
 
+use std::time::Duration;
+
 use super::WallTime;
+
+/// The longest time for which a request yields to creates. Most bursts are over by then.
+pub(crate) const LONGEST_YIELD: Duration = Duration::from_secs(60);
 
 /// The position of a request within its lane and namespace. The lowest goes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -23,7 +23,7 @@ const NEAR_DEADLINE: TimeDelta = TimeDelta::minutes(1);
 #[derive(Clone)]
 pub(in crate::controllers) struct Calls {
     api: ApiClient,
-    /// When the next run of the Job's CronJob is due. From then on, that run waits for these requests.
+    /// At the latest when the next run of the Job's CronJob is due. From then on, that run waits for these requests.
     needed: Needed,
     /// The position of a Pod's create among the creates of its namespace.
     pod_class: Class,
