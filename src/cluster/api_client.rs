@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
 use super::failure::{lease_timeout_failure, timeout_failure};
-use super::lanes::{Lanes, LoadSignal, Outstanding, Slot};
+use super::lanes::{Lanes, LoadSignal, Outstanding, Share, Slot};
 use super::limit::{Concurrency, Limit};
 use super::metrics::RequestMetrics;
 use super::rate_limit::{RateLimit, RateLimiter};
@@ -38,7 +38,7 @@ use super::trace::RequestTrace;
 use super::validity::Validity;
 use super::window::{Permit, Window};
 use crate::clock::Clock;
-use crate::model::{ApiFailure, Class, Needed};
+use crate::model::{ApiFailure, Class, LONGEST_YIELD, Needed};
 use crate::util::lock;
 use crate::waits::Stage;
 
@@ -168,8 +168,7 @@ impl ApiClient {
     pub(super) fn begin<'a>(&'a self, ticket: Ticket<'a>, handover: Option<&'a Handover>) -> Box<Pending<'a>> {
         let client = &*self.inner;
         let trace = RequestTrace::new(&client.clock, &client.metrics, &ticket);
-        let is_create = ticket.window.is_some_and(|window| window.kind().is_create());
-        let outstanding = client.lanes.add_outstanding(&ticket.namespace, is_create);
+        let outstanding = client.lanes.add_outstanding(&ticket.namespace, ticket.is_create());
         let ticket = Ticket { namespace_backlog: outstanding.earlier, ..ticket };
         Box::new(Pending { client, ticket, handover, trace, _outstanding: outstanding })
     }
@@ -207,9 +206,6 @@ pub struct Turn<'a> {
     pending: Box<Pending<'a>>,
     slot: Admitted,
 }
-
-/// The longest time for which a request yields to creates. Most bursts are over by then.
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 /// What one attempt holds while it is in flight: its slot in the lanes and, if it needs one, its permit from the write
 /// window.
@@ -289,12 +285,12 @@ impl Inner {
     }
 
     /// Waits in the request's own lane, and moves it to the create lane once it is needed or has waited for
-    /// [`LONGEST_WAIT`].
+    /// [`LONGEST_YIELD`].
     async fn enter_or_promote(&self, ticket: &Ticket<'_>, trace: &RequestTrace<'_>) -> Admitted {
         let promote_after = match ticket.needed {
             Needed::Now => Duration::ZERO,
-            Needed::At(time) => self.clock.until(time).min(LONGEST_WAIT),
-            Needed::WithinAMinute => LONGEST_WAIT,
+            Needed::At(time) => self.clock.until(time).min(LONGEST_YIELD),
+            Needed::WithinAMinute => LONGEST_YIELD,
         };
         if !promote_after.is_zero()
             && let Ok(admitted) = timeout(promote_after, self.admit(ticket, trace)).await
@@ -325,7 +321,7 @@ impl Inner {
         let first = is_scarce.then(|| ticket.promoted(Class::First));
         let ticket = first.as_ref().unwrap_or(ticket);
         trace.enter(Stage::Lane);
-        let slot = self.lanes.enter(ticket).await;
+        let slot = self.lanes.enter_as(ticket, Share::of(ticket, &self.clock)).await;
         match &self.rate {
             // A request that is about to be withdrawn takes no token.
             Some(rate) if ticket.stands() => {
@@ -358,8 +354,9 @@ impl Inner {
             Err(_elapsed) => (LoadSignal::Unknown, 0),
         };
         trace.on_response(code);
-        slot.finish(signal);
         let took = self.clock.mono().saturating_duration_since(begun);
+        // The latency of any other request may be that of a webhook.
+        slot.finish(signal, ticket.window.is_none().then_some(took));
         match (permit, ticket.window, handover) {
             (Some(permit), Some(WindowUse::Own(_)), _) => permit.finish(code, took),
             (Some(permit), Some(WindowUse::AheadOf(_)), Some(handover)) if matches!(response, Ok(Ok(_))) => {

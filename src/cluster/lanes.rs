@@ -15,14 +15,21 @@
 //!   these slots can a status write overtake a burst of creates.
 //! - While a namespace has an outstanding create of a Job or Pod, at most [`UPKEEP_BESIDE_CREATES`] of its requests
 //!   that no run waits for are in flight.
+//! - Beside a [`Crowd`] on a slow API server, each [`Share`] gets only a ration of the shared slots, and fewer slots are
+//!   reserved. A request whose ration is used up lets later ones of other shares pass.
 //! - Choosing the next request skips only tenants that have requests in flight, however many are waiting.
 //! - A waiter can be dropped at any time without leaking a queue entry or a slot.
 
+mod crowd;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 
+use self::crowd::Crowd;
+pub(super) use self::crowd::Share;
 use super::limit::Limit;
 use super::metrics::LaneMetrics;
 use super::ticket::{Lane, Ticket};
@@ -45,6 +52,9 @@ fn is_upkeep(&(lane, class, _): &Rank) -> bool {
 /// request's [`Rank`].
 type QueueKey = (Lane, usize, Class, u64);
 
+/// One value for each [`Share`], indexed by it.
+type ByShare<T> = [T; Share::ALL.len()];
+
 /// The slots, and the queue of requests that wait for one.
 #[derive(Debug)]
 pub(crate) struct Lanes {
@@ -55,16 +65,17 @@ pub(crate) struct Lanes {
 #[derive(Debug)]
 struct State {
     limit: Limit,
+    crowd: Crowd,
     /// The number of shared slots in use.
-    shared: usize,
+    shared: ByShare<usize>,
     /// The number of reserved slots in use.
     reserved: usize,
     /// Exactly the tenants that have a request outstanding, in flight or waiting.
     tenants: BTreeMap<Arc<str>, Tenant>,
     /// The tenants that have a request that may start, in the order in which they get a shared slot.
-    queue: BTreeMap<QueueKey, Arc<str>>,
-    /// The same tenants, first by their number of outstanding requests.
-    reserve_queue: BTreeMap<(usize, QueueKey), Arc<str>>,
+    queues: ByShare<BTreeMap<QueueKey, Arc<str>>>,
+    /// The entries of all those queues, first by their tenant's number of outstanding requests.
+    reserve_queue: BTreeMap<(usize, QueueKey), (Arc<str>, Share)>,
     /// The arrival number of the last request.
     arrivals: u64,
 }
@@ -77,7 +88,7 @@ struct Tenant {
     outstanding: usize,
     /// How many of those stand for a create.
     creates: usize,
-    waiting: BTreeMap<Rank, oneshot::Sender<Slot>>,
+    waiting: ByShare<BTreeMap<Rank, oneshot::Sender<Slot>>>,
 }
 
 /// Stands for one request of a namespace, wherever it waits, until it has its response.
@@ -94,6 +105,7 @@ pub(super) struct Outstanding {
 pub(crate) struct Slot {
     lanes: Arc<Lanes>,
     lane: Lane,
+    share: Share,
     tenant: Arc<str>,
     /// Whether this is a reserved slot.
     reserved: bool,
@@ -102,6 +114,7 @@ pub(crate) struct Slot {
     /// only once.
     epoch: u64,
     signal: LoadSignal,
+    server_latency: Option<Duration>,
 }
 
 /// What the response to a request shows about the API server's load.
@@ -118,16 +131,29 @@ pub(crate) enum LoadSignal {
 impl Lanes {
     pub(crate) fn new(limit: Limit, metrics: LaneMetrics) -> Arc<Self> {
         metrics.limit.set(limit.current().try_into().unwrap_or(i64::MAX));
-        let (tenants, queue, reserve_queue) = Default::default();
-        let state = State { limit, shared: 0, reserved: 0, tenants, queue, reserve_queue, arrivals: 0 };
+        let state = State {
+            limit,
+            crowd: Crowd::default(),
+            shared: ByShare::default(),
+            reserved: 0,
+            tenants: BTreeMap::new(),
+            queues: ByShare::default(),
+            reserve_queue: BTreeMap::new(),
+            arrivals: 0,
+        };
         Arc::new(Self { state: Mutex::new(state), metrics })
     }
 
-    /// Waits for a slot. Cancel safe.
-    pub(crate) async fn enter(self: &Arc<Self>, ticket: &Ticket<'_>) -> Slot {
+    /// Waits for a slot that is never rationed. Cancel safe.
+    pub(crate) fn enter(self: &Arc<Self>, ticket: &Ticket<'_>) -> impl Future<Output = Slot> {
+        self.enter_as(ticket, Share::Pressing)
+    }
+
+    /// Waits for a slot from the ration of `share`. Cancel safe.
+    pub(super) async fn enter_as(self: &Arc<Self>, ticket: &Ticket<'_>, share: Share) -> Slot {
         loop {
             let (granted, grant) = oneshot::channel();
-            let entry = self.enqueue(ticket, granted);
+            let entry = self.enqueue(ticket, share, granted);
             self.grant();
             // The sender stays in the queue until it sends, so this cannot fail while `entry` exists. If it did,
             // queueing again would be correct.
@@ -147,13 +173,18 @@ impl Lanes {
         Outstanding { lanes: self.clone(), tenant: tenant.clone(), is_create, earlier }
     }
 
-    fn enqueue<'a>(&'a self, ticket: &'a Ticket<'a>, granted: oneshot::Sender<Slot>) -> QueueEntry<'a> {
+    /// Sets a tenant's number of outstanding requests, for lanes whose user counts them without [`Outstanding`].
+    pub(super) fn set_outstanding(&self, tenant: &Arc<str>, outstanding: usize) {
+        self.lock().update_tenant(tenant, |tenant| tenant.outstanding = outstanding);
+    }
+
+    fn enqueue<'a>(&'a self, ticket: &'a Ticket<'a>, share: Share, granted: oneshot::Sender<Slot>) -> QueueEntry<'a> {
         let mut state = self.lock();
         state.arrivals += 1;
         let rank = (ticket.lane, ticket.class, state.arrivals);
-        state.update_tenant(&ticket.namespace, |tenant| tenant.waiting.insert(rank, granted));
+        state.update_tenant(&ticket.namespace, |tenant| tenant.waiting[share as usize].insert(rank, granted));
         self.metrics.queued(ticket.lane).inc();
-        QueueEntry { lanes: self, tenant: &ticket.namespace, rank }
+        QueueEntry { lanes: self, tenant: &ticket.namespace, share, rank }
     }
 
     /// Grants the free slots to the next waiters.
@@ -166,28 +197,38 @@ impl Lanes {
 
     fn take_next(self: &Arc<Self>) -> Option<(oneshot::Sender<Slot>, Slot)> {
         let mut state = self.lock();
-        let (lane, tenant, reserved) = state.next()?;
-        let (granted, is_upkeep) = state.update_tenant(&tenant, Tenant::start_first)?;
-        *state.in_use(reserved) += 1;
+        let Next { tenant, share, reserved } = state.next()?;
+        let (rank @ (lane, ..), granted) = state.update_tenant(&tenant, |tenant| tenant.start_first(share))?;
+        *state.in_use(share, reserved) += 1;
         self.metrics.queued(lane).dec();
         self.metrics.in_flight(lane).inc();
-        let epoch = state.limit.epoch();
-        Some((
-            granted,
-            Slot { lanes: self.clone(), lane, tenant, reserved, is_upkeep, epoch, signal: LoadSignal::Unknown },
-        ))
+        let slot = Slot {
+            lanes: self.clone(),
+            lane,
+            share,
+            tenant,
+            reserved,
+            is_upkeep: is_upkeep(&rank),
+            epoch: state.limit.epoch(),
+            signal: LoadSignal::Unknown,
+            server_latency: None,
+        };
+        Some((granted, slot))
     }
 
     fn release(self: &Arc<Self>, slot: &Slot) {
         {
             let mut state = self.lock();
-            let has_waiters = !state.queue.is_empty();
+            let has_waiters = !state.reserve_queue.is_empty();
             match slot.signal {
                 LoadSignal::Fine => state.limit.on_response(has_waiters),
                 LoadSignal::Congested => state.limit.on_congestion(slot.epoch),
                 LoadSignal::Unknown => {}
             }
-            let in_use = state.in_use(slot.reserved);
+            if let Some(latency) = slot.server_latency {
+                state.crowd.on_response(latency);
+            }
+            let in_use = state.in_use(slot.share, slot.reserved);
             *in_use = in_use.saturating_sub(1);
             state.update_tenant(&slot.tenant, |tenant| {
                 tenant.in_flight = tenant.in_flight.saturating_sub(1);
@@ -204,41 +245,63 @@ impl Lanes {
     }
 }
 
+/// The request that gets a slot next: the first one of this share and tenant.
+struct Next {
+    tenant: Arc<str>,
+    share: Share,
+    /// Whether the slot is a reserved one.
+    reserved: bool,
+}
+
 impl State {
-    /// The lane and tenant of the next request that can get a slot, and whether that slot is a reserved one.
-    fn next(&self) -> Option<(Lane, Arc<str>, bool)> {
-        let reserved = self.shared >= self.limit.shared();
-        let first = if reserved { self.next_for_reserved_slot() } else { self.queue.first_key_value() };
-        first.map(|(&(lane, ..), tenant)| (lane, tenant.clone(), reserved))
+    fn next(&self) -> Option<Next> {
+        self.next_for_shared_slot().or_else(|| self.next_for_reserved_slot())
+    }
+
+    /// The first waiting request whose ration is not used up.
+    fn next_for_shared_slot(&self) -> Option<Next> {
+        if self.shared.iter().sum::<usize>() >= self.limit.shared() {
+            return None;
+        }
+        let has_ration = |share: &Share| self.shared[*share as usize] < self.crowd.shared_slots(*share);
+        let first_of = |share: Share| Some((self.queues[share as usize].first_key_value()?, share));
+        let heads = Share::ALL.into_iter().filter(has_ration).filter_map(first_of);
+        let ((_, tenant), share) = heads.min_by_key(|((key, _), _)| *key)?;
+        Some(Next { tenant: tenant.clone(), share, reserved: false })
     }
 
     /// The first waiting tenant that has fewer requests in flight than there are free reserved slots.
-    fn next_for_reserved_slot(&self) -> Option<(&QueueKey, &Arc<str>)> {
-        let left = self.limit.reserved().saturating_sub(self.reserved);
+    fn next_for_reserved_slot(&self) -> Option<Next> {
+        let left = self.limit.reserved().min(self.crowd.reserved_slots()).saturating_sub(self.reserved);
         if left == 0 {
             return None;
         }
-        let mut waiting = self.reserve_queue.iter().map(|((_, key), tenant)| (key, tenant));
-        waiting.find(|((_, in_flight, ..), _)| *in_flight < left)
+        let (_, (tenant, share)) = self.reserve_queue.iter().find(|((_, (_, in_flight, ..)), _)| *in_flight < left)?;
+        Some(Next { tenant: tenant.clone(), share: *share, reserved: true })
     }
 
-    /// The counter of the reserved or of the shared slots in use.
-    fn in_use(&mut self, reserved: bool) -> &mut usize {
-        if reserved { &mut self.reserved } else { &mut self.shared }
+    /// The counter of the reserved slots in use, or of the shared ones that `share` uses.
+    fn in_use(&mut self, share: Share, reserved: bool) -> &mut usize {
+        if reserved { &mut self.reserved } else { &mut self.shared[share as usize] }
     }
 
-    /// Applies `change` to a tenant, updates its position in both queues, and removes the tenant if it is idle.
+    /// Applies `change` to a tenant, updates its positions in the queues, and removes the tenant if it is idle.
     fn update_tenant<T>(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Tenant) -> T) -> T {
         let tenant = self.tenants.entry(name.clone()).or_default();
-        if let Some(key) = tenant.queue_key() {
-            self.queue.remove(&key);
+        for (share, key) in tenant.queue_keys() {
+            self.queues[share as usize].remove(&key);
             self.reserve_queue.remove(&(tenant.outstanding, key));
         }
+        self.crowd.creating_tenants -= usize::from(tenant.creates > 0);
+
         let result = change(tenant);
-        if let Some(key) = tenant.queue_key() {
-            self.queue.insert(key, name.clone());
-            self.reserve_queue.insert((tenant.outstanding, key), name.clone());
-        } else if tenant.in_flight == 0 && tenant.outstanding == 0 {
+
+        self.crowd.creating_tenants += usize::from(tenant.creates > 0);
+        for (share, key) in tenant.queue_keys() {
+            self.queues[share as usize].insert(key, name.clone());
+            self.reserve_queue.insert((tenant.outstanding, key), (name.clone(), share));
+        }
+        if tenant.is_idle() {
             self.tenants.remove(name);
         }
         result
@@ -246,19 +309,25 @@ impl State {
 }
 
 impl Tenant {
-    /// The tenant's key in `State::queue`, or `None` if it has no request that may start.
-    fn queue_key(&self) -> Option<QueueKey> {
-        let (rank @ &(lane, class, arrival), _) = self.waiting.first_key_value()?;
-        let is_held_back = is_upkeep(rank) && self.creates > 0 && self.upkeep_in_flight >= UPKEEP_BESIDE_CREATES;
-        (!is_held_back).then_some((lane, self.in_flight, class, arrival))
+    /// The tenant's key in the queue of each share of which it has a request that may start.
+    fn queue_keys(&self) -> impl Iterator<Item = (Share, QueueKey)> {
+        Share::ALL.into_iter().filter_map(|share| {
+            let (rank @ &(lane, class, arrival), _) = self.waiting[share as usize].first_key_value()?;
+            let is_held_back = is_upkeep(rank) && self.creates > 0 && self.upkeep_in_flight >= UPKEEP_BESIDE_CREATES;
+            (!is_held_back).then_some((share, (lane, self.in_flight, class, arrival)))
+        })
     }
 
-    /// Removes the first waiting request and counts it as in flight. Also returns whether it is upkeep.
-    fn start_first(&mut self) -> Option<(oneshot::Sender<Slot>, bool)> {
-        let (rank, granted) = self.waiting.pop_first()?;
+    fn is_idle(&self) -> bool {
+        self.in_flight == 0 && self.outstanding == 0 && self.waiting.iter().all(BTreeMap::is_empty)
+    }
+
+    /// Removes the first waiting request of `share` and counts it as in flight.
+    fn start_first(&mut self, share: Share) -> Option<(Rank, oneshot::Sender<Slot>)> {
+        let (rank, granted) = self.waiting[share as usize].pop_first()?;
         self.in_flight += 1;
         self.upkeep_in_flight += usize::from(is_upkeep(&rank));
-        Some((granted, is_upkeep(&rank)))
+        Some((rank, granted))
     }
 }
 
@@ -273,9 +342,10 @@ impl Drop for Outstanding {
 }
 
 impl Slot {
-    /// Releases the slot, and adjusts the limit according to `signal`.
-    pub(crate) fn finish(mut self, signal: LoadSignal) {
+    /// Releases the slot. It adjusts the limit according to `signal`, and the rations according to `server_latency`.
+    pub(crate) fn finish(mut self, signal: LoadSignal, server_latency: Option<Duration>) {
         self.signal = signal;
+        self.server_latency = server_latency;
     }
 }
 
@@ -290,13 +360,15 @@ impl Drop for Slot {
 struct QueueEntry<'a> {
     lanes: &'a Lanes,
     tenant: &'a Arc<str>,
+    share: Share,
     rank: Rank,
 }
 
 impl Drop for QueueEntry<'_> {
     fn drop(&mut self) {
         // The waiter is dropped after the lock is released.
-        let waiter = self.lanes.lock().update_tenant(self.tenant, |tenant| tenant.waiting.remove(&self.rank));
+        let remove = |tenant: &mut Tenant| tenant.waiting[self.share as usize].remove(&self.rank);
+        let waiter = self.lanes.lock().update_tenant(self.tenant, remove);
         if waiter.is_some() {
             self.lanes.metrics.queued(self.rank.0).dec();
         }

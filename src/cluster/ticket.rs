@@ -1,8 +1,14 @@
 //! [`Ticket`], the description by which a request passes the write window, the lanes and the rate limit.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use crate::clock::Clock;
 use crate::model::{Class, Flavor, Needed, WallTime};
+
+/// Within this time of its starting deadline, a run gets more than its share of the requests in flight. That slows the
+/// Pods of all namespaces, so it does not get more earlier.
+const NEAR_DEADLINE: Duration = Duration::from_secs(5 * 60);
 
 /// Returns whether the decision behind a request still stands. It must not block.
 pub(crate) type Check<'a> = &'a (dyn Fn() -> bool + Sync);
@@ -49,6 +55,16 @@ impl Ticket<'_> {
     /// The same request in the create lane.
     pub(crate) fn promoted(&self, class: Class) -> Self {
         Self { lane: Lane::Create, class, ..self.clone() }
+    }
+
+    pub(super) fn is_create(&self) -> bool {
+        self.window.is_some_and(|window| window.kind().is_create())
+    }
+
+    /// The time until the run's deadline is near, or `None` if it has no deadline.
+    pub(super) fn until_near_deadline(&self, clock: &Clock) -> Option<Duration> {
+        let left = self.send_by.map_or(Duration::ZERO, |deadline| clock.until(deadline));
+        self.has_deadline.then(|| left.saturating_sub(NEAR_DEADLINE))
     }
 
     pub(super) fn stands(&self) -> bool {

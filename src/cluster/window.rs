@@ -48,11 +48,9 @@ const PROBES: usize = 4;
 const RESERVED: usize = 2;
 /// The built-in CronJob controller has this many workers. With fewer, a slow webhook would cost runs that it starts.
 const DEADLINE_PROBES: usize = 5;
-/// How long a write waits before it asks for an extra probe. By then a serial webhook that can take [`PROBES`] requests
-/// within its timeout has responded.
+/// How long a write waits at least before it asks for an extra probe. By then a serial webhook that can take [`PROBES`]
+/// requests within its timeout has responded.
 const EXTRA_AFTER: Duration = Duration::from_millis(2500);
-/// Nor does it ask while it has more time left than this, because extra probes slow the Pods of all namespaces.
-const NEAR_DEADLINE: Duration = Duration::from_secs(5 * 60);
 /// The limit for all probes together.
 const MOST_PROBES: usize = PROBES + 2 * RESERVED;
 /// How far a response may exceed its flow's lowest latency before it is assumed to have been queued.
@@ -180,9 +178,8 @@ impl Window {
             self.metrics.queued(ticket.lane).inc();
             let _waiter = Waiter { window: self, kind, ticket, rank };
             self.grant(kind, &ticket.namespace);
-            if ticket.has_deadline {
-                let left = ticket.send_by.map_or(Duration::ZERO, |deadline| self.clock.until(deadline));
-                let patience = left.saturating_sub(NEAR_DEADLINE).max(EXTRA_AFTER);
+            if let Some(until_near) = ticket.until_near_deadline(&self.clock) {
+                let patience = until_near.max(EXTRA_AFTER);
                 // Boxed, so that the timer does not enlarge the futures of other writes.
                 match Box::pin(timeout(patience, &mut receiver)).await {
                     Ok(Ok(permit)) => return permit,

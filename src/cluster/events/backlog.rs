@@ -72,6 +72,11 @@ impl Backlog {
         self.len
     }
 
+    /// The number of waiting batches of `namespace`.
+    pub(crate) fn len_of(&self, namespace: &str) -> usize {
+        self.waiting.get(namespace).map_or(0, BTreeMap::len)
+    }
+
     /// Whether `namespace` has a waiting batch.
     pub(crate) fn has(&self, namespace: &str) -> bool {
         self.waiting.contains_key(namespace)

@@ -173,15 +173,18 @@ impl EventTask {
                 () = writer.finish_one() => {}
                 Some((namespace, permit)) = permit_requests.next(), if may_write => {
                     self.write_next(&namespace, Some(permit), &mut writer);
+                    self.rank_by_backlog(&namespace, &permits, &writer);
                     if self.backlog.has(&namespace) {
                         permit_requests.push(request_permit(permits.clone(), namespace));
                     }
                 }
                 recorded = self.queue.recv(), if has_capacity => match recorded {
                     Some(recorded) => {
+                        let namespace = Arc::from(&*recorded.about.namespace);
                         if let Some(namespace) = self.enqueue(recorded) {
                             permit_requests.push(request_permit(permits.clone(), namespace));
                         }
+                        self.rank_by_backlog(&namespace, &permits, &writer);
                     }
                     None => break,
                 },
@@ -204,6 +207,14 @@ impl EventTask {
             tracing::warn!(object = %about.name, reason, message, "event dropped: it has waited for ten minutes");
         }
         new_namespace
+    }
+
+    /// Lets the namespaces with the smallest backlog have the reserved permits and slots. Otherwise each event of a quiet
+    /// namespace would wait for a round of all busy ones.
+    fn rank_by_backlog(&self, namespace: &Arc<str>, permits: &Lanes, writer: &Writer) {
+        let batches = self.backlog.len_of(namespace);
+        permits.set_outstanding(namespace, batches);
+        writer.slots().set_outstanding(namespace, batches);
     }
 
     async fn flush(&mut self, writer: &mut Writer) {

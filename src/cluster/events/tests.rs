@@ -317,6 +317,30 @@ async fn hanging_writes_in_four_namespaces_do_not_block_a_fifth() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_event_of_a_quiet_namespace_does_not_wait_for_a_round_of_400_busy_ones() {
+    let rig = Rig::new(default_options());
+    rig.server.respond_by_default(|_| {
+        Box::pin(async {
+            sleep(Duration::from_secs(1)).await;
+            reply(201, fixed_body(&["{}"])).await
+        })
+    });
+    let record = |namespace: String, name: usize| {
+        let about =
+            ObjectReference { namespace: namespace.into(), name: name.to_string().into(), ..Default::default() };
+        let message = String::new();
+        let event = EventContent { event_type: EventType::Normal, reason: "R", message, due_minutes: None };
+        rig.recorder.record("c", about, event);
+    };
+    (0..4000).for_each(|number| record(format!("busy-{}", number % 400), number));
+    sleep(Duration::from_secs(60)).await;
+    record("quiet".to_owned(), 0);
+    sleep(Duration::from_secs(3)).await;
+    assert!(rig.requests().await.iter().any(|request| request == "POST /api/v1/namespaces/quiet/events"));
+    rig.finish().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_event_has_one_write_in_flight_and_then_only_its_newest_count_is_written() {
     let rig = Rig::new(default_options());
     let (open, body) = crate::cluster::testing::channel_body();

@@ -72,6 +72,11 @@ impl Writer {
         self.events.len()
     }
 
+    /// The slots that limit the concurrent attempts.
+    pub(super) fn slots(&self) -> &Lanes {
+        &self.context.slots
+    }
+
     /// Starts writing `event`, or queues it behind the running write of the same Event. `first_wait` is the delay
     /// before the first retry.
     pub(super) fn submit(&mut self, event: OutgoingEvent, first_wait: Duration, permit: Option<Slot>) {

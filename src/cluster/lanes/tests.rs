@@ -7,6 +7,7 @@ use std::task::{Context, Poll, Waker};
 use chrono::TimeZone;
 
 use super::*;
+use crate::clock::Clock;
 use crate::cluster::limit::Concurrency;
 
 fn lanes(limit: usize) -> Arc<Lanes> {
@@ -22,7 +23,7 @@ fn due(lane: Lane, second: i64) -> Ticket<'static> {
 }
 
 /// Polls once with a waker that does nothing.
-fn poll<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
+pub(super) fn poll<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
     match std::pin::Pin::new(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(output) => Some(output),
         Poll::Pending => None,
@@ -34,19 +35,22 @@ fn poll<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
 fn check(lanes: &Lanes, in_flight: usize, waiting: usize) {
     let state = lanes.lock();
     let tenants = || state.tenants.values();
-    assert!(
-        tenants().all(|tenant| tenant.in_flight + tenant.outstanding + tenant.waiting.len() > 0),
-        "an idle tenant remains"
-    );
-    assert_eq!((state.shared + state.reserved, tenants().map(|tenant| tenant.in_flight).sum()), (in_flight, in_flight));
-    assert_eq!(tenants().map(|tenant| tenant.waiting.len()).sum::<usize>(), waiting);
-    let firsts = state.tenants.iter().filter_map(|(name, tenant)| Some((tenant.queue_key()?, name.clone())));
-    assert_eq!(state.queue, firsts.collect());
-    let by_outstanding = state.queue.iter().map(|(key, name)| ((state.tenants[name].outstanding, *key), name.clone()));
-    assert_eq!(state.reserve_queue, by_outstanding.collect());
-    let has_few = |(_, in_flight, ..): &QueueKey| in_flight + state.reserved < state.limit.reserved();
-    assert!(state.queue.is_empty() || state.shared >= state.limit.shared(), "a shared slot is idle");
-    assert!(!state.queue.keys().any(has_few), "a reserved slot is idle");
+    assert!(!tenants().any(Tenant::is_idle), "an idle tenant remains");
+    let shared: usize = state.shared.iter().sum();
+    assert_eq!((shared + state.reserved, tenants().map(|tenant| tenant.in_flight).sum()), (in_flight, in_flight));
+    assert_eq!(tenants().flat_map(|tenant| &tenant.waiting).map(BTreeMap::len).sum::<usize>(), waiting);
+    assert_eq!(state.crowd.creating_tenants, tenants().filter(|tenant| tenant.creates > 0).count());
+    let (mut queues, mut reserve_queue) = (ByShare::<BTreeMap<_, _>>::default(), BTreeMap::new());
+    for (name, tenant) in &state.tenants {
+        for (share, key) in tenant.queue_keys() {
+            queues[share as usize].insert(key, name.clone());
+            reserve_queue.insert((tenant.outstanding, key), (name.clone(), share));
+        }
+    }
+    assert_eq!((&state.queues, &state.reserve_queue), (&queues, &reserve_queue));
+    let has_few = |(_, (_, in_flight, ..)): &(usize, QueueKey)| in_flight + state.reserved < state.limit.reserved();
+    assert!(reserve_queue.is_empty() || shared >= state.limit.shared(), "a shared slot is idle");
+    assert!(!reserve_queue.keys().any(has_few), "a reserved slot is idle");
 }
 
 /// Queues `waiters` in order behind a single occupied slot, and returns their indices in the order in which they get
@@ -204,7 +208,7 @@ async fn a_burst_above_a_lowered_limit_does_not_block_other_tenants() {
     for _ in 0..28 {
         burst.push(lanes.enter(&ticket(Lane::Create, "burst")).await);
     }
-    burst.swap_remove(0).finish(LoadSignal::Congested);
+    burst.swap_remove(0).finish(LoadSignal::Congested, None);
     let lone = ["a", "b", "c"].map(|tenant| ticket(Lane::Status, tenant));
     let sent = lone.each_ref().map(|lone| poll(&mut Box::pin(lanes.enter(lone))));
     assert_eq!(sent.each_ref().map(Option::is_some), [true, true, false], "an eighth of 16 is reserved");
@@ -239,7 +243,7 @@ async fn congestion_in_one_epoch_lowers_the_limit_once_and_the_excess_drains() {
     let mut next = Box::pin(lanes.enter(&ticket));
     assert!(poll(&mut next).is_none());
     for slot in slots.drain(..2) {
-        slot.finish(LoadSignal::Congested);
+        slot.finish(LoadSignal::Congested, None);
     }
     assert_eq!(lanes.lock().limit.current(), 2);
     assert!(poll(&mut next).is_none(), "two of two are still in flight");
@@ -284,20 +288,20 @@ proptest::proptest! {
                     let (lanes, ticket) = (lanes.clone(), any_ticket(lane, second, tenant));
                     waiting.push(Box::pin(async move {
                         let _outstanding = lanes.add_outstanding(&ticket.namespace, false);
-                        lanes.enter(&ticket).await
+                        lanes.enter_as(&ticket, Share::of(&ticket, &Clock::system())).await
                     }));
                 }
                 Op::Cancel(index) if !waiting.is_empty() => drop(waiting.swap_remove(index % waiting.len())),
                 Op::Finish(index, signal) if !held.is_empty() => {
                     let slot: Slot = held.swap_remove(index % held.len());
-                    slot.finish(signal);
+                    slot.finish(signal, None);
                 }
                 _ => {}
             }
             let before = held.len();
             waiting.retain_mut(|waiter| poll(waiter).map(|slot| held.push(slot)).is_none());
             check(&lanes, held.len(), waiting.len());
-            let first = lanes.lock().queue.first_key_value().map(|(&(lane, ..), _)| lane);
+            let first = lanes.lock().reserve_queue.keys().map(|(_, (lane, ..))| *lane).min();
             let in_turn = |slot: &Slot| slot.reserved || first.is_none_or(|lane| slot.lane <= lane);
             assert!(held[before..].iter().all(in_turn), "something more urgent waits");
         }
