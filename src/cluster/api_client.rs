@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 use super::api_request::ApiRequest;
 use super::exchange::exchange;
 use super::failure::{lease_timeout_failure, timeout_failure};
-use super::lanes::{Lanes, LoadSignal, Outstanding, Share, Slot};
+use super::lanes::{Lanes, Latency, LoadSignal, Outstanding, Share, Slot};
 use super::limit::{Concurrency, Limit};
 use super::metrics::RequestMetrics;
 use super::rate_limit::{RateLimit, RateLimiter};
@@ -355,8 +355,9 @@ impl Inner {
         };
         trace.on_response(code);
         let took = self.clock.mono().saturating_duration_since(begun);
-        // The latency of any other request may be that of a webhook.
-        slot.finish(signal, ticket.window.is_none().then_some(took));
+        // A failure can be faster than any write.
+        let is_status_write = request.is_status_write() && code == 200;
+        slot.finish(signal, if is_status_write { Latency::OfStatusWrite(took) } else { Latency::Other(took) });
         match (permit, ticket.window, handover) {
             (Some(permit), Some(WindowUse::Own(_)), _) => permit.finish(code, took),
             (Some(permit), Some(WindowUse::AheadOf(_)), Some(handover)) if matches!(response, Ok(Ok(_))) => {

@@ -16,7 +16,8 @@
 //! - While a namespace has an outstanding create of a Job or Pod, at most [`UPKEEP_BESIDE_CREATES`] of its requests
 //!   that no run waits for are in flight.
 //! - Beside a [`Crowd`] on a slow API server, each [`Share`] gets only a ration of the shared slots, and fewer slots are
-//!   reserved. A request whose ration is used up lets later ones of other shares pass.
+//!   reserved. A request whose ration is used up lets later ones of other shares pass. A tenant is rationed only from a
+//!   response that was not prompt, until the next prompt one or until it is idle.
 //! - Choosing the next request skips only tenants that have requests in flight, however many are waiting.
 //! - A waiter can be dropped at any time without leaking a queue entry or a slot.
 
@@ -24,12 +25,11 @@ mod crowd;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard};
-use std::time::Duration;
 
 use tokio::sync::oneshot;
 
 use self::crowd::Crowd;
-pub(super) use self::crowd::Share;
+pub(super) use self::crowd::{Latency, Share};
 use super::limit::Limit;
 use super::metrics::LaneMetrics;
 use super::ticket::{Lane, Ticket};
@@ -66,22 +66,33 @@ pub(crate) struct Lanes {
 struct State {
     limit: Limit,
     crowd: Crowd,
-    /// The number of shared slots in use.
+    /// The number of shared slots in use, by the ration that they count against.
     shared: ByShare<usize>,
     /// The number of reserved slots in use.
     reserved: usize,
     /// Exactly the tenants that have a request outstanding, in flight or waiting.
     tenants: BTreeMap<Arc<str>, Tenant>,
-    /// The tenants that have a request that may start, in the order in which they get a shared slot.
-    queues: ByShare<BTreeMap<QueueKey, Arc<str>>>,
+    /// The requests that may start, by their ration and in the order in which they get a shared slot.
+    queues: ByShare<BTreeMap<QueueKey, Head>>,
     /// The entries of all those queues, first by their tenant's number of outstanding requests.
-    reserve_queue: BTreeMap<(usize, QueueKey), (Arc<str>, Share)>,
+    reserve_queue: BTreeMap<(usize, QueueKey), Head>,
     /// The arrival number of the last request.
     arrivals: u64,
 }
 
+/// The first waiting request of one share of one tenant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Head {
+    tenant: Arc<str>,
+    share: Share,
+    /// What it counts against: its share, or [`Share::Pressing`] if its tenant is not slowed.
+    ration: Share,
+}
+
 #[derive(Debug, Default)]
 struct Tenant {
+    /// Whether its latest response was not prompt.
+    is_slowed: bool,
     in_flight: usize,
     upkeep_in_flight: usize,
     /// The number of its [`Outstanding`] values.
@@ -105,7 +116,7 @@ pub(super) struct Outstanding {
 pub(crate) struct Slot {
     lanes: Arc<Lanes>,
     lane: Lane,
-    share: Share,
+    ration: Share,
     tenant: Arc<str>,
     /// Whether this is a reserved slot.
     reserved: bool,
@@ -114,7 +125,7 @@ pub(crate) struct Slot {
     /// only once.
     epoch: u64,
     signal: LoadSignal,
-    server_latency: Option<Duration>,
+    latency: Option<Latency>,
 }
 
 /// What the response to a request shows about the API server's load.
@@ -197,21 +208,21 @@ impl Lanes {
 
     fn take_next(self: &Arc<Self>) -> Option<(oneshot::Sender<Slot>, Slot)> {
         let mut state = self.lock();
-        let Next { tenant, share, reserved } = state.next()?;
+        let (Head { tenant, share, ration }, reserved) = state.next()?;
         let (rank @ (lane, ..), granted) = state.update_tenant(&tenant, |tenant| tenant.start_first(share))?;
-        *state.in_use(share, reserved) += 1;
+        *state.in_use(ration, reserved) += 1;
         self.metrics.queued(lane).dec();
         self.metrics.in_flight(lane).inc();
         let slot = Slot {
             lanes: self.clone(),
             lane,
-            share,
+            ration,
             tenant,
             reserved,
             is_upkeep: is_upkeep(&rank),
             epoch: state.limit.epoch(),
             signal: LoadSignal::Unknown,
-            server_latency: None,
+            latency: None,
         };
         Some((granted, slot))
     }
@@ -225,12 +236,14 @@ impl Lanes {
                 LoadSignal::Congested => state.limit.on_congestion(slot.epoch),
                 LoadSignal::Unknown => {}
             }
-            if let Some(latency) = slot.server_latency {
+            if let Some(latency) = slot.latency {
                 state.crowd.on_response(latency);
             }
-            let in_use = state.in_use(slot.share, slot.reserved);
+            let is_slowed = slot.latency.map(|latency| !state.crowd.is_prompt(latency));
+            let in_use = state.in_use(slot.ration, slot.reserved);
             *in_use = in_use.saturating_sub(1);
             state.update_tenant(&slot.tenant, |tenant| {
+                tenant.is_slowed = is_slowed.unwrap_or(tenant.is_slowed);
                 tenant.in_flight = tenant.in_flight.saturating_sub(1);
                 tenant.upkeep_in_flight -= usize::from(slot.is_upkeep);
             });
@@ -245,51 +258,46 @@ impl Lanes {
     }
 }
 
-/// The request that gets a slot next: the first one of this share and tenant.
-struct Next {
-    tenant: Arc<str>,
-    share: Share,
-    /// Whether the slot is a reserved one.
-    reserved: bool,
-}
-
 impl State {
-    fn next(&self) -> Option<Next> {
-        self.next_for_shared_slot().or_else(|| self.next_for_reserved_slot())
+    /// The next request that can get a slot, and whether that slot is a reserved one.
+    fn next(&self) -> Option<(Head, bool)> {
+        match self.next_for_shared_slot() {
+            Some(head) => Some((head.clone(), false)),
+            None => self.next_for_reserved_slot().map(|head| (head.clone(), true)),
+        }
     }
 
     /// The first waiting request whose ration is not used up.
-    fn next_for_shared_slot(&self) -> Option<Next> {
+    fn next_for_shared_slot(&self) -> Option<&Head> {
         if self.shared.iter().sum::<usize>() >= self.limit.shared() {
             return None;
         }
-        let has_ration = |share: &Share| self.shared[*share as usize] < self.crowd.shared_slots(*share);
-        let first_of = |share: Share| Some((self.queues[share as usize].first_key_value()?, share));
-        let heads = Share::ALL.into_iter().filter(has_ration).filter_map(first_of);
-        let ((_, tenant), share) = heads.min_by_key(|((key, _), _)| *key)?;
-        Some(Next { tenant: tenant.clone(), share, reserved: false })
+        let has_room = |ration: &Share| self.shared[*ration as usize] < self.crowd.shared_slots(*ration);
+        let open_queues = Share::ALL.into_iter().filter(has_room).map(|ration| &self.queues[ration as usize]);
+        let (_, head) = open_queues.filter_map(BTreeMap::first_key_value).min_by_key(|(key, _)| *key)?;
+        Some(head)
     }
 
-    /// The first waiting tenant that has fewer requests in flight than there are free reserved slots.
-    fn next_for_reserved_slot(&self) -> Option<Next> {
+    /// The first waiting request whose tenant has fewer in flight than there are free reserved slots.
+    fn next_for_reserved_slot(&self) -> Option<&Head> {
         let left = self.limit.reserved().min(self.crowd.reserved_slots()).saturating_sub(self.reserved);
         if left == 0 {
             return None;
         }
-        let (_, (tenant, share)) = self.reserve_queue.iter().find(|((_, (_, in_flight, ..)), _)| *in_flight < left)?;
-        Some(Next { tenant: tenant.clone(), share: *share, reserved: true })
+        let (_, head) = self.reserve_queue.iter().find(|((_, (_, in_flight, ..)), _)| *in_flight < left)?;
+        Some(head)
     }
 
-    /// The counter of the reserved slots in use, or of the shared ones that `share` uses.
-    fn in_use(&mut self, share: Share, reserved: bool) -> &mut usize {
-        if reserved { &mut self.reserved } else { &mut self.shared[share as usize] }
+    /// The counter of the reserved slots in use, or of the shared ones that count against `ration`.
+    fn in_use(&mut self, ration: Share, reserved: bool) -> &mut usize {
+        if reserved { &mut self.reserved } else { &mut self.shared[ration as usize] }
     }
 
     /// Applies `change` to a tenant, updates its positions in the queues, and removes the tenant if it is idle.
     fn update_tenant<T>(&mut self, name: &Arc<str>, change: impl FnOnce(&mut Tenant) -> T) -> T {
         let tenant = self.tenants.entry(name.clone()).or_default();
         for (share, key) in tenant.queue_keys() {
-            self.queues[share as usize].remove(&key);
+            self.queues[tenant.ration_of(share) as usize].remove(&key);
             self.reserve_queue.remove(&(tenant.outstanding, key));
         }
         self.crowd.creating_tenants -= usize::from(tenant.creates > 0);
@@ -298,8 +306,9 @@ impl State {
 
         self.crowd.creating_tenants += usize::from(tenant.creates > 0);
         for (share, key) in tenant.queue_keys() {
-            self.queues[share as usize].insert(key, name.clone());
-            self.reserve_queue.insert((tenant.outstanding, key), (name.clone(), share));
+            let head = Head { tenant: name.clone(), share, ration: tenant.ration_of(share) };
+            self.reserve_queue.insert((tenant.outstanding, key), head.clone());
+            self.queues[head.ration as usize].insert(key, head);
         }
         if tenant.is_idle() {
             self.tenants.remove(name);
@@ -309,13 +318,17 @@ impl State {
 }
 
 impl Tenant {
-    /// The tenant's key in the queue of each share of which it has a request that may start.
+    /// The key of the first request of each share, if that request may start.
     fn queue_keys(&self) -> impl Iterator<Item = (Share, QueueKey)> {
         Share::ALL.into_iter().filter_map(|share| {
             let (rank @ &(lane, class, arrival), _) = self.waiting[share as usize].first_key_value()?;
             let is_held_back = is_upkeep(rank) && self.creates > 0 && self.upkeep_in_flight >= UPKEEP_BESIDE_CREATES;
             (!is_held_back).then_some((share, (lane, self.in_flight, class, arrival)))
         })
+    }
+
+    fn ration_of(&self, share: Share) -> Share {
+        if self.is_slowed { share } else { Share::Pressing }
     }
 
     fn is_idle(&self) -> bool {
@@ -342,10 +355,10 @@ impl Drop for Outstanding {
 }
 
 impl Slot {
-    /// Releases the slot. It adjusts the limit according to `signal`, and the rations according to `server_latency`.
-    pub(crate) fn finish(mut self, signal: LoadSignal, server_latency: Option<Duration>) {
+    /// Releases the slot. It adjusts the limit according to `signal`, and the rations according to `latency`.
+    pub(super) fn finish(mut self, signal: LoadSignal, latency: Latency) {
         self.signal = signal;
-        self.server_latency = server_latency;
+        self.latency = Some(latency);
     }
 }
 

@@ -3,12 +3,15 @@
 use std::future::Future;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use chrono::TimeZone;
 
 use super::*;
 use crate::clock::Clock;
 use crate::cluster::limit::Concurrency;
+
+const A_SECOND: Latency = Latency::Other(Duration::from_secs(1));
 
 fn lanes(limit: usize) -> Arc<Lanes> {
     Lanes::new(Limit::fixed(limit), LaneMetrics::default())
@@ -43,8 +46,9 @@ fn check(lanes: &Lanes, in_flight: usize, waiting: usize) {
     let (mut queues, mut reserve_queue) = (ByShare::<BTreeMap<_, _>>::default(), BTreeMap::new());
     for (name, tenant) in &state.tenants {
         for (share, key) in tenant.queue_keys() {
-            queues[share as usize].insert(key, name.clone());
-            reserve_queue.insert((tenant.outstanding, key), (name.clone(), share));
+            let head = Head { tenant: name.clone(), share, ration: tenant.ration_of(share) };
+            reserve_queue.insert((tenant.outstanding, key), head.clone());
+            queues[head.ration as usize].insert(key, head);
         }
     }
     assert_eq!((&state.queues, &state.reserve_queue), (&queues, &reserve_queue));
@@ -208,7 +212,7 @@ async fn a_burst_above_a_lowered_limit_does_not_block_other_tenants() {
     for _ in 0..28 {
         burst.push(lanes.enter(&ticket(Lane::Create, "burst")).await);
     }
-    burst.swap_remove(0).finish(LoadSignal::Congested, None);
+    burst.swap_remove(0).finish(LoadSignal::Congested, A_SECOND);
     let lone = ["a", "b", "c"].map(|tenant| ticket(Lane::Status, tenant));
     let sent = lone.each_ref().map(|lone| poll(&mut Box::pin(lanes.enter(lone))));
     assert_eq!(sent.each_ref().map(Option::is_some), [true, true, false], "an eighth of 16 is reserved");
@@ -243,7 +247,7 @@ async fn congestion_in_one_epoch_lowers_the_limit_once_and_the_excess_drains() {
     let mut next = Box::pin(lanes.enter(&ticket));
     assert!(poll(&mut next).is_none());
     for slot in slots.drain(..2) {
-        slot.finish(LoadSignal::Congested, None);
+        slot.finish(LoadSignal::Congested, A_SECOND);
     }
     assert_eq!(lanes.lock().limit.current(), 2);
     assert!(poll(&mut next).is_none(), "two of two are still in flight");
@@ -294,7 +298,7 @@ proptest::proptest! {
                 Op::Cancel(index) if !waiting.is_empty() => drop(waiting.swap_remove(index % waiting.len())),
                 Op::Finish(index, signal) if !held.is_empty() => {
                     let slot: Slot = held.swap_remove(index % held.len());
-                    slot.finish(signal, None);
+                    slot.finish(signal, A_SECOND);
                 }
                 _ => {}
             }
