@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
+use cronjob_controller::cluster::Concurrency;
 use cronjob_controller::controllers::CronJobScope;
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::{Action, Fault};
@@ -145,7 +146,7 @@ fn namespace_of(object: &Value) -> &str {
     object["metadata"]["namespace"].as_str().unwrap()
 }
 
-/// The API server is so slow that the 1,600 runs need about five minutes.
+/// The API server is so slow that the 1,600 runs and their statuses need about five minutes.
 async fn beside_400_busy_namespaces(latency_ms: u64) {
     let world = world_with_server(20, latency_ms).await;
     create_group(&world, "busy", 400, 4, MIDNIGHT).await;
@@ -153,10 +154,11 @@ async fn beside_400_busy_namespaces(latency_ms: u64) {
     create_group(&world, "with", 5, 1, MIDNIGHT).await;
     create_group(&world, "after", 5, 1, AFTER_MIDNIGHT).await;
     let groups = run_pods(&world, 415).await;
-    groups["quiet"].assert_within(6, 12, 3);
-    groups["with"].assert_within(5, 12, 3);
-    groups["after"].assert_within(5, 12, 3);
-    assert_eq!(groups["busy"].to_node_s.len(), 1600);
+    groups["quiet"].assert_within(6, 12, 5);
+    groups["with"].assert_within(5, 12, 5);
+    groups["after"].assert_within(5, 12, 5);
+    // Without the rations, the last Pod has a node after 295 s.
+    groups["busy"].assert_within(1600, 200, 90);
 }
 
 #[tokio::test(start_paused = true)]
@@ -188,6 +190,37 @@ async fn four_namespaces_that_hang_cost_neither_a_quiet_nor_a_busy_one_a_run() {
         groups["quiet"].assert_within(4, 22, 1);
         groups["busy"].assert_within(400, 30, 2);
     }
+}
+
+/// These namespaces keep creates outstanding for as long as a burst in hundreds does, but the API server is idle.
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_webhook_that_is_slow_in_60_namespaces_delays_no_end_of_a_job_elsewhere() {
+    let on_new_pods = || Fault::new(Action::Delay(seconds(6))).resource("", "pods").on(Verb::Create);
+    let on_all_writes = || Fault::new(Action::Delay(Duration::from_millis(1500))).on(Verb::Create).on(Verb::Patch);
+    for webhook in [on_new_pods, on_all_writes] {
+        let world = world_with_server(1, 50).await;
+        create_group(&world, "busy", 1, 200, "2-59 * * * *").await;
+        create_group(&world, "slow", 60, 6, MIDNIGHT).await;
+        for number in 0..60 {
+            world.sandbox.faults().install(webhook().namespace(&format!("slow-{number}")));
+        }
+        run_pods(&world, 235).await["busy"].assert_within(400, 12, 2);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_job_yields_to_creates_for_a_minute_although_its_first_status_has_yielded_too() {
+    let mut world = World::new();
+    world.client_options.concurrency = Concurrency { start: 2, min: 2, max: 2 };
+    world.run_options.scope = CronJobScope::Marked;
+    restart_with_all_controllers(&mut world).await;
+    create_group(&world, "quiet", 1, 1, MIDNIGHT).await;
+    create_group(&world, "busy", 1, 200, MIDNIGHT).await;
+    let slow_create = Fault::new(Action::Delay(seconds(2))).resource("batch", "jobs").on(Verb::Create);
+    world.sandbox.faults().install(slow_create.namespace("busy-0"));
+    let quiet = &run_pods(&world, 200).await["quiet"];
+    assert!(matches!(quiet.to_count_s[..], [60..=65]), "{quiet:?}");
 }
 
 #[tokio::test(start_paused = true)]
