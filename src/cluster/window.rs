@@ -22,6 +22,8 @@
 //! - The flows of one namespace can hold all of those. An idle flow of another namespace then gets one more.
 //! - Every second probe goes to the idle flow whose namespace has the smallest backlog, so that a single run does not
 //!   wait for hundreds of busy namespaces. The rest go round, so that a busy one does not starve.
+//! - Idle flows can take all probes for as long as they keep coming. So one slow flow at a time gets a probe like an idle
+//!   one, once it has waited for [`OVERDUE_AFTER`].
 //! - A timeout or a very slow response cancels the credits.
 
 mod credits;
@@ -66,6 +68,8 @@ const SLOW: Duration = Duration::from_secs(5);
 const SLOW_FOR: Duration = Duration::from_secs(600);
 /// How long an idle flow is remembered as slower than the others. It covers a daily schedule.
 const LAGGING_FOR: Duration = Duration::from_secs(25 * 3600);
+/// How long a slow flow yields to idle ones.
+const OVERDUE_AFTER: Duration = Duration::from_secs(10);
 /// New flows that arrive within this time start in shuffled order, because namespaces with similar names tend to share
 /// webhooks.
 const ROUND: Duration = Duration::from_secs(1);
@@ -276,12 +280,27 @@ impl State {
         {
             return Some((kind, idle.clone(), Source::Kind));
         }
-        if let Some((kind, namespace)) = self.next_prober() {
+        if let Some((kind, namespace)) = self.overdue_prober(now).or_else(|| self.next_prober()) {
             return Some((kind, namespace, Source::Probe));
         }
         let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.with_deadline.first_key_value()?, kind)));
         let ((_, namespace), kind) = heads.filter(|(_, kind)| self.leaves_reserve(**kind)).min()?;
         Some((*kind, namespace.clone(), Source::ExtraProbe))
+    }
+
+    /// The slow flow that is first in turn among those that are overdue, if no slow flow holds a probe and one is free.
+    fn overdue_prober(&self, now: Instant) -> Option<(WriteKind, Arc<str>)> {
+        let is_slow_and_sending = |namespace: &Arc<str>| {
+            let mut flows = self.kinds.values().filter_map(|flows| flows.flows.get(namespace));
+            flows.any(|flow| flow.is_slow() && flow.in_flight > 0)
+        };
+        if self.probes_by_namespace.keys().any(is_slow_and_sending) {
+            return None;
+        }
+        let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.first_overdue(now)?, kind)));
+        let may_probe = |kind, position: &Position| self.may_probe(kind, &Position { slow: false, ..*position });
+        let ((_, namespace), kind) = heads.filter(|((position, _), kind)| may_probe(**kind, position)).min()?;
+        Some((*kind, namespace.clone()))
     }
 
     /// The flow that gets a probe, if one is free. Only probes follow the backlog. Shared credits keep the shuffled
@@ -419,6 +438,14 @@ impl Flows {
         result
     }
 
+    /// The first slow flow without a request in flight, if it has waited for [`OVERDUE_AFTER`].
+    fn first_overdue(&self, now: Instant) -> Option<(&Position, &Arc<str>)> {
+        let before_slow = Position { in_flight: 0, slow: true, lane: Lane::Create, turn: FlowTurn::default() };
+        let (position, namespace) = self.waiting.range(before_slow..).next()?;
+        let is_overdue = position.turn.round.is_some_and(|began| began + OVERDUE_AFTER <= now);
+        (position.in_flight == 0 && is_overdue).then_some((position, namespace))
+    }
+
     /// The number of requests in flight that are charged to `source`.
     fn counter(&mut self, source: Source, namespace: &Arc<str>) -> &mut usize {
         match source {
@@ -431,6 +458,11 @@ impl Flows {
 }
 
 impl Flow {
+    /// Whether it goes after the idle flows.
+    fn is_slow(&self) -> bool {
+        self.slow || self.lagging
+    }
+
     fn wants_extra_probe(&self) -> bool {
         let is_hanging = match self.lowest_latency {
             // After a faster response it gets credits instead, unless its requests queue at the webhook.
@@ -455,7 +487,7 @@ impl Flow {
         };
         Some(Position {
             in_flight: self.in_flight,
-            slow: self.slow || self.lagging,
+            slow: self.is_slow(),
             lane,
             turn: FlowTurn { shuffle, ..self.turn },
         })

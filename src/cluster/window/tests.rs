@@ -223,14 +223,30 @@ async fn a_single_write_does_not_wait_for_hundreds_of_busy_namespaces() {
 
 #[tokio::test(start_paused = true)]
 async fn single_writes_that_overload_a_webhook_do_not_starve_a_busy_namespace() {
-    let (window, serial) = (window(), webhook(1, 500));
-    let single = async |namespace: usize| {
-        sleep(Duration::from_millis(400) * u32::try_from(namespace).unwrap()).await;
-        burst(&window, JOBS, &serial, 1, namespace..namespace + 1).await
+    for each_ms in [500, 1000] {
+        let (window, serial) = (window(), webhook(1, each_ms));
+        let single = async |namespace: usize| {
+            sleep(serial.each.mul_f64(0.8) * u32::try_from(namespace).unwrap()).await;
+            burst(&window, JOBS, &serial, 1, namespace..namespace + 1).await
+        };
+        let ((_, total), _) =
+            tokio::join!(biased; burst(&window, JOBS, &serial, 10, 0..1), join_all((1..1000).map(single)));
+        assert!(total < serial.each * 400, "the single writes take as long as 1,000 of {each_ms} ms: {total:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_that_was_slow_once_is_not_starved_by_hundreds_of_busy_ones() {
+    let (window, server) = (window(), webhook(1, 100));
+    burst(&window, PODS, &webhook(1, 6000), 1, 400..401).await;
+    let steady = async |namespace: usize| {
+        for _ in 0..10 {
+            burst(&window, PODS, &server, 1, namespace..namespace + 1).await;
+        }
     };
-    let ((_, total), _) =
-        tokio::join!(biased; burst(&window, JOBS, &serial, 10, 0..1), join_all((1..1000).map(single)));
-    assert!(total < Duration::from_secs(200), "the single writes go on for 500 s: {total:?}");
+    let (_, (_, total)) =
+        tokio::join!(biased; join_all((0..400).map(steady)), burst(&window, PODS, &server, 1, 400..401));
+    assert!(total < Duration::from_secs(15), "the others go on for 400 s: {total:?}");
 }
 
 #[tokio::test(start_paused = true)]
