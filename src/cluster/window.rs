@@ -292,7 +292,7 @@ impl State {
     fn overdue_prober(&self, now: Instant) -> Option<(WriteKind, Arc<str>)> {
         let is_slow_and_sending = |namespace: &Arc<str>| {
             let mut flows = self.kinds.values().filter_map(|flows| flows.flows.get(namespace));
-            flows.any(|flow| flow.is_slow() && flow.in_flight > 0)
+            flows.any(|flow| flow.yields_to_idle() && flow.in_flight > 0)
         };
         if self.probes_by_namespace.keys().any(is_slow_and_sending) {
             return None;
@@ -459,7 +459,7 @@ impl Flows {
 
 impl Flow {
     /// Whether it goes after the idle flows.
-    fn is_slow(&self) -> bool {
+    fn yields_to_idle(&self) -> bool {
         self.slow || self.lagging
     }
 
@@ -487,7 +487,7 @@ impl Flow {
         };
         Some(Position {
             in_flight: self.in_flight,
-            slow: self.is_slow(),
+            slow: self.yields_to_idle(),
             lane,
             turn: FlowTurn { shuffle, ..self.turn },
         })
