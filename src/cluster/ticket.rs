@@ -6,10 +6,6 @@ use std::time::Duration;
 use crate::clock::Clock;
 use crate::model::{Class, Flavor, Needed, WallTime};
 
-/// Within this time of its starting deadline, a run gets more than its share of the requests in flight. That slows the
-/// Pods of all namespaces, so it does not get more earlier.
-const NEAR_DEADLINE: Duration = Duration::from_secs(5 * 60);
-
 /// Returns whether the decision behind a request still stands. It must not block.
 pub(crate) type Check<'a> = &'a (dyn Fn() -> bool + Sync);
 
@@ -23,7 +19,8 @@ pub(crate) struct Ticket<'a> {
     pub(crate) lane: Lane,
     pub(crate) class: Class,
     pub(crate) needed: Needed,
-    /// Its run is lost if it waits for too long, so the write window has more permits for it.
+    /// A run is lost if it waits for too long. Near the deadline, which is `send_by` or else now, it is not rationed and
+    /// the write window has more permits for it.
     pub(crate) has_deadline: bool,
     /// Set for a write that passes admission webhooks. `Objects` derives it from the request, unless it is set already.
     pub(crate) window: Option<WindowUse>,
@@ -36,6 +33,10 @@ pub(crate) struct Ticket<'a> {
 }
 
 impl Ticket<'_> {
+    /// Within this time of its deadline, a request gets more than its share of the requests in flight. That slows the
+    /// Pods of all namespaces, so it does not get more earlier.
+    pub(crate) const NEAR_DEADLINE: Duration = Duration::from_secs(5 * 60);
+
     /// A request that goes last in its lane and is never withdrawn.
     pub(crate) fn new(purpose: &'static str, namespace: Arc<str>, lane: Lane) -> Self {
         Self {
@@ -64,7 +65,7 @@ impl Ticket<'_> {
     /// The time until the run's deadline is near, or `None` if it has no deadline.
     pub(super) fn until_near_deadline(&self, clock: &Clock) -> Option<Duration> {
         let left = self.send_by.map_or(Duration::ZERO, |deadline| clock.until(deadline));
-        self.has_deadline.then(|| left.saturating_sub(NEAR_DEADLINE))
+        self.has_deadline.then(|| left.saturating_sub(Self::NEAR_DEADLINE))
     }
 
     pub(super) fn stands(&self) -> bool {

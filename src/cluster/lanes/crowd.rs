@@ -39,7 +39,7 @@ pub(in crate::cluster) enum Share {
     /// The create of a Pod. Each causes about six more changes to that Pod, and with more in flight a slow API server's
     /// watches of Pods fall behind.
     Pod,
-    /// The status of a Job, and any other status or read that is not needed yet.
+    /// The status of a Job whose next run is not near, and any other status or read that is not needed yet.
     Deferrable,
     /// Events have their own ration. Behind the statuses they would keep the recorder's few permits, for which the
     /// events of quiet namespaces wait.
@@ -53,7 +53,8 @@ impl Share {
         let is_near_deadline = ticket.until_near_deadline(clock) == Some(Duration::ZERO);
         match ticket.window.map(WindowUse::kind) {
             Some(WriteKind::CreatePod) => Self::Pod,
-            Some(WriteKind::CreateJob(_)) if ticket.class != Class::First && !is_near_deadline => Self::Job,
+            _ if is_near_deadline => Self::Pressing,
+            Some(WriteKind::CreateJob(_)) if ticket.class != Class::First => Self::Job,
             Some(_) => Self::Pressing,
             None if ticket.lane == Lane::Event => Self::Event,
             None if ticket.lane == Lane::Create && ticket.class != Class::Other => Self::Pressing,

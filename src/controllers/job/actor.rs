@@ -235,6 +235,9 @@ impl Reconciler for BatchJobs {
         let pending = pending.or_else(|| self.shared.add_to_backlog(key));
         let next_run = pending.as_ref().and_then(|pending| pending.needed_at());
         let mut api = self.shared.calls.needed_at([next_run, overdue_at].into_iter().flatten().min());
+        if let Some(next_run) = next_run {
+            api = api.with_next_run_in(self.shared.clock.until(next_run));
+        }
         if visit.is_some() {
             api = api.with_turn_at(context.now);
         }

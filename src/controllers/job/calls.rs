@@ -25,17 +25,24 @@ pub(in crate::controllers) struct Calls {
     api: ApiClient,
     /// At the latest when the next run of the Job's CronJob is due. From then on, that run waits for these requests.
     needed: Needed,
+    /// Whether that run is due so soon that a status which waits for its ration could cost it.
+    next_run_is_near: bool,
     /// The position of a Pod's create among the creates of its namespace.
     pod_class: Class,
 }
 
 impl Calls {
     pub(in crate::controllers) fn new(api: ApiClient) -> Self {
-        Self { api, needed: Needed::WithinAMinute, pod_class: Class::Pod }
+        Self { api, needed: Needed::WithinAMinute, next_run_is_near: false, pod_class: Class::Pod }
     }
 
     pub(super) fn needed_at(&self, needed_at: Option<WallTime>) -> Self {
         Self { needed: Needed::before(needed_at), ..self.clone() }
+    }
+
+    /// For a Job whose CronJob's next run is due in `time_left`.
+    pub(super) fn with_next_run_in(self, time_left: Duration) -> Self {
+        Self { next_run_is_near: time_left <= Ticket::NEAR_DEADLINE, ..self }
     }
 
     /// For Pods that have waited for their turn. They go ahead of the Jobs whose deadline is not near, so that the
@@ -79,7 +86,8 @@ impl Calls {
             Call::PatchStatus { base, .. } => ("write Job status", &base.key.namespace, Lane::Status, None),
         };
         let class = if lane == Lane::Create { self.pod_class } else { Class::Other };
-        Ticket { class, needed: self.needed, check, ..Ticket::new(purpose, namespace.clone(), lane) }
+        let has_deadline = self.next_run_is_near && matches!(call, Call::PatchStatus { .. });
+        Ticket { class, needed: self.needed, has_deadline, check, ..Ticket::new(purpose, namespace.clone(), lane) }
     }
 
     /// Sends one call.

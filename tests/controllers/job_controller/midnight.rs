@@ -173,6 +173,21 @@ async fn quiet_namespaces_start_and_end_their_runs_beside_400_busy_ones_on_a_dis
     beside_400_busy_namespaces(50).await;
 }
 
+/// The API server is too slow for these runs, so the crowd lasts. The next run of each CronJob waits for the last status
+/// of its previous Job.
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn the_ends_of_frequent_runs_are_counted_in_time_in_a_crowd() {
+    let world = world_with_server(40, 0).await;
+    create_group(&world, "crowd", 80, 4, EVERY_MINUTE).await;
+    create_group(&world, "large", 1, 60, EVERY_MINUTE).await;
+    let groups = run_pods(&world, 295).await;
+    assert!(groups["large"].to_count_s.len() >= 60, "{:?}", groups["large"]);
+    for delays in groups.values() {
+        assert!(delays.to_count_s.iter().all(|seconds| *seconds <= 10), "{delays:?}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn four_namespaces_that_hang_cost_neither_a_quiet_nor_a_busy_one_a_run() {
