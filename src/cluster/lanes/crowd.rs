@@ -12,9 +12,12 @@ use crate::clock::Clock;
 use crate::cluster::ticket::{Lane, Ticket, WindowUse, WriteKind};
 use crate::model::Class;
 
-/// More namespaces than this with an outstanding create are a crowd. Fewer get their turns at the scheduler often
-/// enough to keep their credits in the write window: at least 20 turns a second, and a credit lasts up to 2 s.
-const MOST_WITHOUT_CROWD: usize = 40;
+/// More namespaces than this with an outstanding create are a crowd. The upkeep of so many could take all 96
+/// slots, although each namespace has a limit of eight.
+const MOST_WITHOUT_CROWD: usize = 12;
+/// Only more than this are a *large* crowd, in which creates and reserved slots are rationed too. The distance between
+/// both numbers matters: at the edge of a crowd, statuses fill all slots now and then, and rationed creates would crawl.
+const MOST_WITHOUT_LARGE_CROWD: usize = 64;
 /// A status write that takes this much longer than the fastest has probably been queued in the API server.
 const SLOW_AFTER: Duration = Duration::from_millis(200);
 /// A response that takes at most this much longer shows that neither the server nor a webhook slows its namespace.
@@ -61,16 +64,6 @@ impl Share {
             None => Self::Deferrable,
         }
     }
-
-    fn smallest_ration(self) -> Option<usize> {
-        match self {
-            Self::Pressing => None,
-            Self::Job => Some(9),
-            Self::Pod => Some(4),
-            Self::Deferrable => Some(3),
-            Self::Event => Some(1),
-        }
-    }
 }
 
 /// How long a request has taken from being sent until its response or its timeout.
@@ -112,16 +105,23 @@ impl Crowd {
 
     /// The most shared slots that `share` may use now.
     pub(super) fn shared_slots(&self, share: Share) -> usize {
-        share.smallest_ration().map_or(usize::MAX, |smallest| self.ration(smallest))
+        match share {
+            Share::Pressing => usize::MAX,
+            Share::Job => self.ration(9, MOST_WITHOUT_LARGE_CROWD),
+            Share::Pod => self.ration(4, MOST_WITHOUT_LARGE_CROWD),
+            Share::Deferrable => self.ration(3, MOST_WITHOUT_CROWD),
+            Share::Event => self.ration(1, MOST_WITHOUT_CROWD),
+        }
     }
 
     /// The most reserved slots that may be in use now.
     pub(super) fn reserved_slots(&self) -> usize {
-        self.ration(FEWEST_RESERVED)
+        self.ration(FEWEST_RESERVED, MOST_WITHOUT_LARGE_CROWD)
     }
 
-    fn ration(&self, smallest: usize) -> usize {
-        if self.creating_tenants > MOST_WITHOUT_CROWD { smallest * self.score / LOWEST_SCORE } else { usize::MAX }
+    /// A ration of at least `smallest` slots, or no limit while at most `most_unrationed` namespaces are creating.
+    fn ration(&self, smallest: usize, most_unrationed: usize) -> usize {
+        if self.creating_tenants > most_unrationed { smallest * self.score / LOWEST_SCORE } else { usize::MAX }
     }
 }
 

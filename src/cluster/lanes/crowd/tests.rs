@@ -50,8 +50,10 @@ fn flood(lanes: &Arc<Lanes>, share: Share) -> Vec<Slot> {
 fn slots_are_rationed_only_beside_a_crowd_on_a_server_that_has_become_slow() {
     let hardly_rationed = [96, 96, 96, 96, 32 + 12];
     for (creating, fastest, latency, expected) in [
-        (41, IDLE, SLOW, [84 + 3, 9 + 3, 4 + 3, 3 + 3, 1 + 3]),
-        (40, IDLE, SLOW, [96; 5]),
+        (65, IDLE, SLOW, [84 + 3, 9 + 3, 4 + 3, 3 + 3, 1 + 3]),
+        (64, IDLE, SLOW, [96, 96, 96, 3 + 12, 1 + 12]),
+        (13, IDLE, SLOW, [96, 96, 96, 3 + 12, 1 + 12]),
+        (12, IDLE, SLOW, [96; 5]),
         (BUSY, IDLE, FAST, hardly_rationed),
         (BUSY, SLOW, SLOW + FAST, hardly_rationed),
     ] {
@@ -84,7 +86,7 @@ fn a_namespace_is_rationed_only_after_a_response_that_was_not_prompt() {
 
 #[test]
 fn a_waiting_request_starts_when_the_crowd_has_gone() {
-    let (lanes, mut requests) = beside(41, IDLE, SLOW);
+    let (lanes, mut requests) = beside(13, IDLE, SLOW);
     let _ration = flood(&lanes, Share::Deferrable);
     let status = Ticket::new("test", name(99), Lane::Status);
     let mut status = Box::pin(lanes.enter_as(&status, Share::Deferrable));
