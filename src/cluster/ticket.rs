@@ -19,8 +19,8 @@ pub(crate) struct Ticket<'a> {
     pub(crate) lane: Lane,
     pub(crate) class: Class,
     pub(crate) needed: Needed,
-    /// A run is lost if it waits for too long. Near the deadline, which is `send_by` or else now, it is not rationed and
-    /// the write window has more permits for it.
+    /// A run is lost if it waits for too long. Near the deadline, which is `send_by` or else now, it is not rationed
+    /// and the write window has more permits for it.
     pub(crate) has_deadline: bool,
     /// Set for a write that passes admission webhooks. `Objects` derives it from the request, unless it is set already.
     pub(crate) window: Option<WindowUse>,

@@ -15,8 +15,8 @@ use crate::model::Class;
 /// More namespaces than this with an outstanding create are a crowd. The upkeep of so many could take all 96
 /// slots, although each namespace has a limit of eight.
 const MOST_WITHOUT_CROWD: usize = 12;
-/// Only more than this are a *large* crowd, in which creates and reserved slots are rationed too. The distance between
-/// both numbers matters: at the edge of a crowd, statuses fill all slots now and then, and rationed creates would crawl.
+/// Only more than this are a *large* crowd, in which creates and reserved slots are rationed too. It must be well above
+/// the first number: at the edge of a crowd, statuses sometimes fill all slots, and rationed creates would crawl.
 const MOST_WITHOUT_LARGE_CROWD: usize = 64;
 /// A status write that takes this much longer than the fastest has probably been queued in the API server.
 const SLOW_AFTER: Duration = Duration::from_millis(200);

@@ -173,8 +173,8 @@ async fn quiet_namespaces_start_and_end_their_runs_beside_400_busy_ones_on_a_dis
     beside_400_busy_namespaces(50).await;
 }
 
-/// The API server is too slow for these runs, so the crowd lasts. The next run of each CronJob waits for the last status
-/// of its previous Job.
+/// The API server is too slow for these runs, so the crowd lasts. The next run of each CronJob waits for the last
+/// status of its previous Job.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn the_ends_of_frequent_runs_are_counted_in_time_in_a_crowd() {
