@@ -1,7 +1,7 @@
 //! Login prompts of credential plugins, and what kubectl accepts but these binaries reject.
 //!
 //! `tests/fixtures/p521` has a CA with a P-521 key, and a P-256 server key that it has certified with each of two
-//! hashes. They are valid until 2120. rcgen cannot generate P-521 keys with ring.
+//! hashes. They are valid until 2120. `client.key` is a P-521 key too. rcgen cannot generate those with ring.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -146,6 +146,20 @@ fn the_error_for_a_ca_with_a_p521_key_gives_the_repair() {
         let tls = Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap());
         assert_p521_is_explained(move |stream| drop(ServerConnection::new(tls.clone()).unwrap().complete_io(stream)));
     }
+}
+
+#[test]
+fn a_p521_client_key_is_rejected_with_a_repair_that_works() {
+    let (_listener, cluster) = silent_cluster();
+    let user = json!({"client-certificate": format!("{P521}/ca.crt"), "client-key": format!("{P521}/client.key")});
+    assert_list_fails(&kubeconfig(&cluster, &user), &["client key", "P-384", "kubectl proxy"]);
+
+    let folder = tempfile::tempdir().unwrap();
+    let (_server, path) = api_server(folder.path(), &[]);
+    let mut list = binary();
+    list.args(["list", "--server", cluster_in(&path)["server"].as_str().unwrap()]);
+    let output = list.env("KUBECONFIG", "/dev/null").output().unwrap();
+    assert!(output.status.success(), "{}", text(&output.stderr));
 }
 
 /// A server with a P-521 key finds no signature scheme that the client offers, and sends this alert.

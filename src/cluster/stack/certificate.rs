@@ -11,7 +11,10 @@ use tower::BoxError;
 use x509_cert::Certificate;
 use x509_cert::der::{Decode, Encode};
 
+use super::USE_KUBECTL_PROXY;
 use crate::model::WallTime;
+
+const KEY_TYPES: &str = "RSA (2048 to 4096 bits), ECDSA (P-256, P-384) or Ed25519";
 
 /// A client certificate with its key.
 #[derive(Clone, Debug)]
@@ -25,7 +28,7 @@ impl Identity {
         let chain = from_pem(chain).map_err(|why| format!("client certificate: {why}"))?;
         let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "client key: not an unencrypted PEM private key")?;
         let key = any_supported_type(&key)
-            .map_err(|_| "client key: must be RSA (2048 to 4096 bits), ECDSA (P-256, P-384) or Ed25519")?;
+            .map_err(|_| format!("client key: must be {KEY_TYPES}: reissue it, or {USE_KUBECTL_PROXY}"))?;
         // If this strict parser rejects the certificate, use it unchecked and let the API server decide.
         let leaf = chain.first().and_then(|leaf| Certificate::from_der(leaf).ok()).map(|leaf| leaf.tbs_certificate);
         if let (Some(leaf), Some(public)) = (&leaf, key.public_key())
