@@ -164,6 +164,11 @@ impl ApiClient {
         self.inner.metrics.on_wait(stage, waited);
     }
 
+    /// Records whether the watch is late in showing new Pods. Beside a large crowd, their creates are then held back.
+    pub(crate) fn set_pod_watch_behind(&self, is_behind: bool) {
+        self.inner.lanes.set_pod_watch_behind(is_behind);
+    }
+
     /// Begins a request. It is boxed, because the futures of a reconcile pass it on by value.
     pub(super) fn begin<'a>(&'a self, ticket: Ticket<'a>, handover: Option<&'a Handover>) -> Box<Pending<'a>> {
         let client = &*self.inner;

@@ -189,6 +189,11 @@ impl Lanes {
         self.lock().update_tenant(tenant, |tenant| tenant.outstanding = outstanding);
     }
 
+    pub(super) fn set_pod_watch_behind(self: &Arc<Self>, is_behind: bool) {
+        self.lock().crowd.is_pod_watch_behind = is_behind;
+        self.grant();
+    }
+
     fn enqueue<'a>(&'a self, ticket: &'a Ticket<'a>, share: Share, granted: oneshot::Sender<Slot>) -> QueueEntry<'a> {
         let mut state = self.lock();
         state.arrivals += 1;

@@ -141,8 +141,8 @@ impl Manager {
         let read_limit = Arc::new(ReadLimit::default());
         let queues = Arc::default();
         let log_rate = super::cronjob::LogRate::new(&clock);
-        let scheduler_queue =
-            run_options.wait_for_scheduler.then(|| Arc::new(SchedulerQueue::new(clock.clone(), metrics.jobs.clone())));
+        let new_scheduler_queue = || Arc::new(SchedulerQueue::new(api.clone(), clock.clone(), metrics.jobs.clone()));
+        let scheduler_queue = run_options.wait_for_scheduler.then(new_scheduler_queue);
         let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
             let (client, clock) = (watches.clone(), clock.clone());
             let source = CacheSource { client, clock, seed, metrics: reflectors.clone(), namespace: namespace.clone() };

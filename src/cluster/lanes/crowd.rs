@@ -4,7 +4,8 @@
 //! API server. If other requests filled the remaining slots of a busy server, the creates would crawl, and its watches
 //! would fall behind for every client. So the slots are rationed while there is a crowd and the server is slow.
 //!
-//! Latency counts only as far as it exceeds the lowest seen, because no ration brings a distant server closer.
+//! Latency counts only as far as it exceeds the lowest seen, because no ration brings a distant server closer. A server
+//! can also respond in time while its watch of Pods falls behind, so that watch is a second signal.
 
 use std::time::Duration;
 
@@ -79,13 +80,15 @@ pub(in crate::cluster) enum Latency {
 pub(super) struct Crowd {
     /// The number of namespaces that have a create outstanding.
     pub(super) creating_tenants: usize,
+    /// Whether the watch is late in showing new Pods. The scheduler then sees those of all other clients late too.
+    pub(super) is_pod_watch_behind: bool,
     score: usize,
     fastest_status_write: Option<Duration>,
 }
 
 impl Default for Crowd {
     fn default() -> Self {
-        Self { creating_tenants: 0, score: HIGHEST_SCORE, fastest_status_write: None }
+        Self { creating_tenants: 0, is_pod_watch_behind: false, score: HIGHEST_SCORE, fastest_status_write: None }
     }
 }
 
@@ -108,6 +111,7 @@ impl Crowd {
         match share {
             Share::Pressing => usize::MAX,
             Share::Job => self.ration(9, MOST_WITHOUT_LARGE_CROWD),
+            Share::Pod if self.holds_back_pods() => 1,
             Share::Pod => self.ration(4, MOST_WITHOUT_LARGE_CROWD),
             Share::Deferrable => self.ration(3, MOST_WITHOUT_CROWD),
             Share::Event => self.ration(1, MOST_WITHOUT_CROWD),
@@ -116,7 +120,12 @@ impl Crowd {
 
     /// The most reserved slots that may be in use now.
     pub(super) fn reserved_slots(&self) -> usize {
-        self.ration(FEWEST_RESERVED, MOST_WITHOUT_LARGE_CROWD)
+        if self.holds_back_pods() { FEWEST_RESERVED } else { self.ration(FEWEST_RESERVED, MOST_WITHOUT_LARGE_CROWD) }
+    }
+
+    /// Whether a large crowd must let the watch of Pods catch up.
+    fn holds_back_pods(&self) -> bool {
+        self.is_pod_watch_behind && self.creating_tenants > MOST_WITHOUT_LARGE_CROWD
     }
 
     /// A ration of at least `smallest` slots, or no limit while at most `most_unrationed` namespaces are creating.

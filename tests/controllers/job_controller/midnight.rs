@@ -227,6 +227,45 @@ async fn a_webhook_that_is_slow_in_many_namespaces_delays_no_end_of_a_job_elsewh
     }
 }
 
+/// 200 namespaces have four runs each at midnight, and the controller's watch of Pods is `lag_s` behind.
+async fn world_with_a_crowd(service_ms: u64, lag_s: u64) -> World {
+    let mut world = world_with_server(service_ms, 0).await;
+    world.sandbox.faults().install(Fault::new(Action::LagWatch(seconds(lag_s))).resource("", "pods").on(Verb::Watch));
+    restart_with_all_controllers(&mut world).await;
+    create_group(&world, "busy", 200, 4, MIDNIGHT).await;
+    world
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_large_crowd_on_a_slow_server_creates_fewer_pods_while_their_watch_is_behind() {
+    let pods_in_eighty_seconds = async |lag_s| {
+        let world = world_with_a_crowd(20, lag_s).await;
+        let busy = &run_pods(&world, 235).await["busy"];
+        assert_eq!(busy.to_node_s.len(), 800);
+        busy.to_node_s.iter().filter(|seconds| **seconds < 80).count()
+    };
+    let (in_time, behind) = (pods_in_eighty_seconds(0).await, pods_in_eighty_seconds(2).await);
+    assert!(behind < in_time * 4 / 5, "{behind} Pods against {in_time}");
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_late_watch_and_four_namespaces_that_hang_cost_no_run_in_or_beside_a_large_crowd() {
+    for (service_ms, last_pod_s) in [(1, 20), (20, 150)] {
+        let world = world_with_a_crowd(service_ms, 2).await;
+        create_group(&world, "quiet", 1, 1, EVERY_MINUTE).await;
+        create_group(&world, "hanging", 4, 100, MIDNIGHT).await;
+        for number in 0..4 {
+            let hang = Fault::new(Action::Delay(seconds(10))).resource("", "pods").on(Verb::Create);
+            world.sandbox.faults().install(hang.namespace(&format!("hanging-{number}")));
+        }
+        let groups = run_pods(&world, 355).await;
+        groups["quiet"].assert_within(5, 12, 5);
+        groups["busy"].assert_within(800, last_pod_s, 30);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_end_of_a_job_yields_to_creates_for_a_minute_although_its_first_status_has_yielded_too() {
     let mut world = World::new();

@@ -64,6 +64,24 @@ fn slots_are_rationed_only_beside_a_crowd_on_a_server_that_has_become_slow() {
 }
 
 #[test]
+fn a_large_crowd_creates_few_pods_until_their_watch_has_caught_up() {
+    for (creating, expected) in [(65, 1 + 3), (64, 96)] {
+        let (lanes, _requests) = beside(creating, IDLE, FAST);
+        lanes.set_pod_watch_behind(true);
+        assert_eq!(flood(&lanes, Share::Pod).len(), expected, "{creating} namespaces");
+    }
+
+    let (lanes, _requests) = beside(BUSY, IDLE, FAST);
+    lanes.set_pod_watch_behind(true);
+    let _ration = flood(&lanes, Share::Pod);
+    let create = Ticket::new("test", name(99), Lane::Create);
+    let mut create = Box::pin(lanes.enter_as(&create, Share::Pod));
+    assert!(poll(&mut create).is_none());
+    lanes.set_pod_watch_behind(false);
+    assert!(poll(&mut create).is_some());
+}
+
+#[test]
 fn only_status_writes_change_the_rations() {
     let (lanes, _requests) = beside(BUSY, IDLE, SLOW);
     (0..32).for_each(|_| respond(&lanes, "0", Latency::OfStatusWrite(FAST)));
