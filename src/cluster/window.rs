@@ -21,13 +21,15 @@
 //!   the writes to Jobs and CronJobs hold [`DEADLINE_PROBES`]. Only busy or slow flows of Pods give up probes for them.
 //! - The flows of one namespace can hold all of those. An idle flow of another namespace then gets one more.
 //! - Every second probe goes to the idle flow whose namespace has the smallest backlog, so that a single run does not
-//!   wait for hundreds of busy namespaces. The rest go round, so that a busy one does not starve.
+//!   wait for hundreds of busy namespaces. Every fourth goes to the one with the largest, which would otherwise wait for
+//!   the first responses of all the others. The rest go round, so that none starves.
 //! - Idle flows can take all probes for as long as they keep coming. So one slow flow at a time gets a probe like an idle
 //!   one, once it has waited for [`OVERDUE_AFTER`].
 //! - A timeout or a very slow response cancels the credits.
 
 mod credits;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, MutexGuard};
@@ -77,6 +79,9 @@ const ROUND: Duration = Duration::from_secs(1);
 /// Order within a flow: lane, class, arrival.
 type Rank = (Lane, Class, u64);
 
+/// Order of the idle flows: lane, the backlog of the namespace, position.
+type BacklogRank = (Lane, usize, Position);
+
 /// The order in which waiting flows get a permit. The lowest goes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Position {
@@ -109,8 +114,8 @@ struct State {
     /// The number of probes in flight, for each namespace that has any.
     probes_by_namespace: BTreeMap<Arc<str>, usize>,
     last_turn: FlowTurn,
-    /// Whether it was the turn of the smallest backlog at the last probe.
-    prefers_small_backlog: bool,
+    /// Counts the probes modulo four, to vary the order in which flows get them.
+    probe_in_cycle: u8,
     next_sweep: Option<Instant>,
 }
 
@@ -123,7 +128,7 @@ struct Flows {
     /// Those of them that want an extra probe.
     with_deadline: BTreeMap<Position, Arc<str>>,
     /// Those of them that are idle, by lane and the backlog of their namespace.
-    idle_by_backlog: BTreeMap<(Lane, usize, Position), Arc<str>>,
+    idle_by_backlog: BTreeMap<BacklogRank, Arc<str>>,
     credits: SharedCredits,
     /// The number of probes in flight, without the extra ones.
     probes: usize,
@@ -311,8 +316,13 @@ impl State {
         let ((_, namespace), kind) = next.or_else(|| self.next_beside_sole_prober())?;
         let in_turn = (*kind, namespace.clone());
 
-        self.prefers_small_backlog = !self.prefers_small_backlog;
-        if self.prefers_small_backlog { self.smallest_prober().or(Some(in_turn)) } else { Some(in_turn) }
+        self.probe_in_cycle = (self.probe_in_cycle + 1) % 4;
+        let preferred = match self.probe_in_cycle {
+            1 | 3 => self.smallest_prober(),
+            0 => self.largest_prober(),
+            _ => None,
+        };
+        preferred.or(Some(in_turn))
     }
 
     /// The idle flow of any kind whose namespace has the smallest backlog, among those for which a probe is free.
@@ -321,6 +331,14 @@ impl State {
             self.kinds.iter().filter_map(|(kind, flows)| Some((flows.idle_by_backlog.first_key_value()?, kind)));
         let ((_, namespace), kind) =
             heads.filter(|(((.., position), _), kind)| self.may_probe(**kind, position)).min()?;
+        Some((*kind, namespace.clone()))
+    }
+
+    /// Like [`Self::smallest_prober`], with the largest backlog. The most urgent lane still goes first.
+    fn largest_prober(&self) -> Option<(WriteKind, Arc<str>)> {
+        let heads = self.kinds.iter().filter_map(|(kind, flows)| Some((flows.largest_idle()?, kind)));
+        let allowed = heads.filter(|(((.., position), _), kind)| self.may_probe(**kind, position));
+        let ((_, namespace), kind) = allowed.min_by_key(|(((lane, backlog, _), _), _)| (*lane, Reverse(*backlog)))?;
         Some((*kind, namespace.clone()))
     }
 
@@ -436,6 +454,14 @@ impl Flows {
             }
         }
         result
+    }
+
+    /// Among the idle flows of the most urgent lane that have the largest backlog, the first in turn.
+    fn largest_idle(&self) -> Option<(&BacklogRank, &Arc<str>)> {
+        let (&(lane, ..), _) = self.idle_by_backlog.first_key_value()?;
+        let first = Position { in_flight: 0, slow: false, lane, turn: FlowTurn::default() };
+        let (&(_, largest, _), _) = self.idle_by_backlog.range(..(lane, usize::MAX, first)).next_back()?;
+        self.idle_by_backlog.range((lane, largest, first)..).next()
     }
 
     /// The first slow flow without a request in flight, if it has waited for [`OVERDUE_AFTER`].

@@ -227,6 +227,26 @@ async fn a_webhook_that_is_slow_in_many_namespaces_delays_no_end_of_a_job_elsewh
     }
 }
 
+/// In a leader's first burst, each namespace needs one of a few permits to find out whether its webhook is slow.
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn neither_a_large_nor_a_small_namespace_waits_for_the_first_responses_of_60_slow_ones() {
+    // The order of new namespaces depends on their names.
+    for large in ["largea", "largeb", "largec"] {
+        let world = world_with_server(1, 250).await;
+        create_group(&world, large, 1, 100, EVERY_MINUTE).await;
+        create_group(&world, "single", 3, 1, EVERY_MINUTE).await;
+        create_group(&world, "slow", 60, 3, MIDNIGHT).await;
+        for number in 0..60 {
+            let webhook = Fault::new(Action::Delay(seconds(6))).resource("", "pods").on(Verb::Create).on(Verb::Patch);
+            world.sandbox.faults().install(webhook.namespace(&format!("slow-{number}")));
+        }
+        let groups = run_pods(&world, 235).await;
+        groups[large].assert_within(300, 30, 30);
+        groups["single"].assert_within(9, 12, 12);
+    }
+}
+
 /// 200 namespaces have four runs each at midnight, and the controller's watch of Pods is `lag_s` behind.
 async fn world_with_a_crowd(service_ms: u64, lag_s: u64) -> World {
     let mut world = world_with_server(service_ms, 0).await;
