@@ -164,7 +164,7 @@ impl ApiClient {
         self.inner.metrics.on_wait(stage, waited);
     }
 
-    /// Records whether the watch is late in showing new Pods. Beside a large crowd, their creates are then held back.
+    /// Records whether the watch is late in showing new Pods. Beside a crowd, their creates are then held back.
     pub(crate) fn set_pod_watch_behind(&self, is_behind: bool) {
         self.inner.lanes.set_pod_watch_behind(is_behind);
     }

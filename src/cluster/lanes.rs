@@ -16,8 +16,9 @@
 //! - While a namespace has an outstanding create of a Job or Pod, at most [`UPKEEP_BESIDE_CREATES`] of its requests
 //!   that no run waits for are in flight.
 //! - Beside a [`Crowd`] on a slow API server, a [`Share`] can get only a ration of the shared slots. Beside a large
-//!   one, fewer slots are reserved too. A request whose ration is used up lets later ones of other shares pass. A
-//!   tenant is rationed only from a response that was not prompt, until the next prompt one or until it is idle.
+//!   one, or while the watch of Pods is behind, fewer slots are reserved too. A request whose ration is used up lets
+//!   later ones of other shares pass. A tenant is rationed only from a response that was not prompt, until the next
+//!   prompt one or until it is idle.
 //! - Choosing the next request skips only tenants that have requests in flight, however many are waiting.
 //! - A waiter can be dropped at any time without leaking a queue entry or a slot.
 

@@ -16,8 +16,8 @@ use crate::model::Class;
 /// More namespaces than this with an outstanding create are a crowd. The upkeep of so many could take all 96
 /// slots, although each namespace has a limit of eight.
 const MOST_WITHOUT_CROWD: usize = 12;
-/// Only more than this are a *large* crowd, in which creates and reserved slots are rationed too. It must be well above
-/// the first number: at the edge of a crowd, statuses sometimes fill all slots, and rationed creates would crawl.
+/// Only more than this are a *large* crowd, in which latency also rations creates and reserved slots. It must be well
+/// above the first number: at the edge of a crowd, statuses sometimes fill all slots, and rationed creates would crawl.
 const MOST_WITHOUT_LARGE_CROWD: usize = 64;
 /// A status write that takes this much longer than the fastest has probably been queued in the API server.
 const SLOW_AFTER: Duration = Duration::from_millis(200);
@@ -123,9 +123,10 @@ impl Crowd {
         if self.holds_back_pods() { FEWEST_RESERVED } else { self.ration(FEWEST_RESERVED, MOST_WITHOUT_LARGE_CROWD) }
     }
 
-    /// Whether a large crowd must let the watch of Pods catch up.
+    /// Whether a crowd must let the watch of Pods catch up. This applies to a crowd of any size, because its Pods are
+    /// created faster once the statuses are rationed.
     fn holds_back_pods(&self) -> bool {
-        self.is_pod_watch_behind && self.creating_tenants > MOST_WITHOUT_LARGE_CROWD
+        self.is_pod_watch_behind && self.creating_tenants > MOST_WITHOUT_CROWD
     }
 
     /// A ration of at least `smallest` slots, or no limit while at most `most_unrationed` namespaces are creating.

@@ -247,33 +247,38 @@ async fn neither_a_large_nor_a_small_namespace_waits_for_the_first_responses_of_
     }
 }
 
-/// 200 namespaces have four runs each at midnight, and the controller's watch of Pods is `lag_s` behind.
-async fn world_with_a_crowd(service_ms: u64, lag_s: u64) -> World {
+/// These namespaces share 800 runs at midnight, and the controller's watch of Pods is `lag_s` behind.
+async fn world_with_a_crowd(namespaces: usize, service_ms: u64, lag_s: u64) -> World {
     let mut world = world_with_server(service_ms, 0).await;
     world.sandbox.faults().install(Fault::new(Action::LagWatch(seconds(lag_s))).resource("", "pods").on(Verb::Watch));
     restart_with_all_controllers(&mut world).await;
-    create_group(&world, "busy", 200, 4, MIDNIGHT).await;
+    create_group(&world, "busy", namespaces, 800 / namespaces, MIDNIGHT).await;
     world
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn a_large_crowd_on_a_slow_server_creates_fewer_pods_while_their_watch_is_behind() {
-    let pods_in_eighty_seconds = async |lag_s| {
-        let world = world_with_a_crowd(20, lag_s).await;
+async fn a_crowd_on_a_slow_server_creates_fewer_pods_while_their_watch_is_behind() {
+    let pods_in_eighty_seconds = async |namespaces, lag_s| {
+        let world = world_with_a_crowd(namespaces, 20, lag_s).await;
         let busy = &run_pods(&world, 235).await["busy"];
         assert_eq!(busy.to_node_s.len(), 800);
         busy.to_node_s.iter().filter(|seconds| **seconds < 80).count()
     };
-    let (in_time, behind) = (pods_in_eighty_seconds(0).await, pods_in_eighty_seconds(2).await);
-    assert!(behind < in_time * 4 / 5, "{behind} Pods against {in_time}");
+    for namespaces in [40, 200] {
+        let in_time = pods_in_eighty_seconds(namespaces, 0).await;
+        let behind = pods_in_eighty_seconds(namespaces, 2).await;
+        assert!(behind < in_time * 4 / 5, "{namespaces} namespaces: {behind} Pods against {in_time}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn a_late_watch_and_four_namespaces_that_hang_cost_no_run_in_or_beside_a_large_crowd() {
-    for (service_ms, last_pod_s) in [(1, 20), (20, 150)] {
-        let world = world_with_a_crowd(service_ms, 2).await;
+async fn a_late_watch_and_four_namespaces_that_hang_cost_no_run_in_or_beside_a_crowd() {
+    // In the last case, the burst's statuses yield to its creates for their full minute.
+    let cases = [(200, 1, 20, 30), (200, 20, 150, 30), (40, 1, 20, 30), (40, 20, 150, 65)];
+    for (namespaces, service_ms, last_pod_s, to_count_s) in cases {
+        let world = world_with_a_crowd(namespaces, service_ms, 2).await;
         create_group(&world, "quiet", 1, 1, EVERY_MINUTE).await;
         create_group(&world, "hanging", 4, 100, MIDNIGHT).await;
         for number in 0..4 {
@@ -282,7 +287,7 @@ async fn a_late_watch_and_four_namespaces_that_hang_cost_no_run_in_or_beside_a_l
         }
         let groups = run_pods(&world, 355).await;
         groups["quiet"].assert_within(5, 12, 5);
-        groups["busy"].assert_within(800, last_pod_s, 30);
+        groups["busy"].assert_within(800, last_pod_s, to_count_s);
     }
 }
 

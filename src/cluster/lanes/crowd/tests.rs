@@ -64,8 +64,8 @@ fn slots_are_rationed_only_beside_a_crowd_on_a_server_that_has_become_slow() {
 }
 
 #[test]
-fn a_large_crowd_creates_few_pods_until_their_watch_has_caught_up() {
-    for (creating, expected) in [(65, 1 + 3), (64, 96)] {
+fn a_crowd_creates_few_pods_until_their_watch_has_caught_up() {
+    for (creating, expected) in [(65, 1 + 3), (13, 1 + 3), (12, 96)] {
         let (lanes, _requests) = beside(creating, IDLE, FAST);
         lanes.set_pod_watch_behind(true);
         assert_eq!(flood(&lanes, Share::Pod).len(), expected, "{creating} namespaces");
