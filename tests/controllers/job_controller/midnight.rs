@@ -275,7 +275,7 @@ async fn a_crowd_on_a_slow_server_creates_fewer_pods_while_their_watch_is_behind
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_late_watch_and_four_namespaces_that_hang_cost_no_run_in_or_beside_a_crowd() {
-    // In the last case, the burst's statuses yield to its creates for their full minute.
+    // The last case allows for the minute that a status may yield to creates.
     let cases = [(200, 1, 20, 30), (200, 20, 150, 30), (40, 1, 20, 30), (40, 20, 150, 65)];
     for (namespaces, service_ms, last_pod_s, to_count_s) in cases {
         let world = world_with_a_crowd(namespaces, service_ms, 2).await;
