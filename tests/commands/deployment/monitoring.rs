@@ -130,10 +130,7 @@ fn labels_that_the_alerts_select_by_exist() {
             {
                 let Some(selector) = rest.strip_prefix('{') else { continue };
                 let stem = metric.strip_suffix("_bucket").or(metric.strip_suffix("_count")).unwrap_or(metric);
-                let mut labels = families()[stem].labels.clone();
-                // The scrape has no blocked or unhealthy CronJob, and so no sample with these labels.
-                labels.extend((stem == "cron_unhealthy").then(|| "health".to_owned()));
-                labels.extend((stem == "cron_blocked_since_timestamp_seconds").then(|| "reason".to_owned()));
+                let labels = &families()[stem].labels;
                 for pair in selector.split_once('}').unwrap().0.split(", ") {
                     let label = pair.split(['=', '!']).next().unwrap();
                     assert!(

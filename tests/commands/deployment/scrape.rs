@@ -10,14 +10,31 @@ use cronjob_controller::controllers::REGISTRY;
 
 use crate::support::process::{Running, api_server, binary};
 
-const EACH_SECOND: &str = r#"
+/// A gauge shows its labels only in a sample. So one CronJob succeeds, one is invalid, and one waits for a pool.
+fn cronjobs() -> String {
+    let succeeding = cronjob("succeeding", "", "complete");
+    let invalid = cronjob("invalid", "cronjob-controller.dev/jitter: soon", "complete");
+    let [first, second] = ["first", "second"].map(|name| cronjob(name, "cronjob-controller.dev/pool: db", "hang"));
+    [succeeding, invalid, first, second].join("---")
+}
+
+fn cronjob(name: &str, annotation: &str, outcome: &str) -> String {
+    format!(
+        r#"
 apiVersion: batch/v1
 kind: CronJob
-metadata: {name: each-second, namespace: default}
+metadata: {{name: {name}, namespace: default, annotations: {{{annotation}}}}}
 spec:
   schedule: "@every 1s"
-  jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}}}
-"#;
+  jobTemplate:
+    metadata:
+      annotations:
+        sandbox.cronjob-controller.dev/duration: 1s
+        sandbox.cronjob-controller.dev/outcome: {outcome}
+    spec: {{template: {{spec: {{restartPolicy: Never, containers: [{{name: c, image: c}}]}}}}}}
+"#
+    )
+}
 
 /// The metrics of notifications need a receiver. Its file is missing, so nothing is sent.
 const CONFIG: &str = "
@@ -45,7 +62,7 @@ pub(crate) fn families() -> &'static BTreeMap<String, Family> {
 fn scraped() -> String {
     let folder = tempfile::tempdir().unwrap();
     let manifest = folder.path().join("cronjob.yaml");
-    std::fs::write(&manifest, EACH_SECOND).unwrap();
+    std::fs::write(&manifest, cronjobs()).unwrap();
     let config = folder.path().join("config.yaml");
     std::fs::write(&config, CONFIG).unwrap();
     let (_server, kubeconfig) = api_server(folder.path(), &["--filename", manifest.to_str().unwrap()]);
@@ -64,13 +81,20 @@ fn scraped() -> String {
         let answer = get(port);
         if answer.contains("api_requests_queued{lane=\"event\"}")
             && answer.contains("method=\"PATCH\"")
-            && answer.contains("jobs_by_external_controller_total{")
+            && answer.contains("waits_for=")
+            && families_without_samples(&answer).is_empty()
         {
             return answer;
         }
         std::thread::sleep(Duration::from_millis(100));
     }
-    panic!("no Job is started, or no event written: {}", get(port));
+    let metrics = get(port);
+    panic!("samples are missing, and {:?} have none: {metrics}", families_without_samples(&metrics));
+}
+
+fn families_without_samples(metrics: &str) -> Vec<String> {
+    let has_sample = |name: &str| ["{", " ", "_count"].iter().any(|end| metrics.contains(&format!("\n{name}{end}")));
+    read_families(metrics).into_keys().filter(|name| !has_sample(name)).collect()
 }
 
 fn get(port: u16) -> String {
