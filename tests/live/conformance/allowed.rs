@@ -1,5 +1,5 @@
 //! The accepted differences between the sandbox and a real API server, each with its reason.
-//! `docs/development/internals.md` describes them too.
+//! `docs/reference/sandbox.md` describes them too.
 
 use super::compare::Difference;
 use crate::support::pattern::fits;
