@@ -12,7 +12,6 @@ use crate::node::receiver::Receiver;
 use crate::node::workload::{cronjob, pod_spec};
 
 const PAGE: &str = "README.md";
-const FIRST_ALERT: &str = "Get the first alert";
 const REGISTRY: &str = "localhost/readme";
 
 pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
@@ -23,11 +22,11 @@ pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
     node.import_controller(&image);
     node.run("ctr", &["images", "tag", "localhost/busybox:1", "docker.io/library/busybox:1.37"]);
 
-    let [install] = commands(PAGE, FIRST_ALERT);
+    let [install] = commands(PAGE, "Get the first alert");
     let output = run(node, &setup, &install);
     assert!(output.contains(&format!("-t {image} .\ndocker push {image}\n")), "{output}");
     let alert = node.wait_for("the first alert", || receiver.messages().into_iter().next());
-    let [shown] = <[String; 1]>::try_from(blocks(PAGE, FIRST_ALERT, "text")).unwrap();
+    let [shown] = <[String; 1]>::try_from(blocks(PAGE, "What you get", "text")).unwrap();
     assert!(shown.lines().all(|line| alert.lines().any(|it| it == line)), "{alert}");
 
     let [ask] = commands(PAGE, "Ask why");
