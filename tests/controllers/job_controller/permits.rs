@@ -176,3 +176,20 @@ async fn runs_with_a_deadline_do_not_wait_for_190_namespaces_behind_a_slow_webho
     assert_eq!((created(&world, "batch", "jobs"), world.metric(MISSED)), (200, 0.0));
     world.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn with_a_worker_for_each_run_short_deadlines_overtake_the_burst_of_their_namespace() {
+    let mut world = World::with_nodes();
+    world.options.concurrent_syncs = 4096;
+    let world = with_both_controllers(world).await;
+    create_teams(&world, 1, 600, json!({})).await;
+    for number in (0..600).step_by(30) {
+        let path = format!("/apis/batch/v1/namespaces/team-0/cronjobs/c{number}");
+        world.request(Method::PATCH, &path, &json!({"spec": {"startingDeadlineSeconds": 10}})).await.unwrap();
+    }
+    world.sandbox.faults().install(slow_create("batch", "jobs", 1));
+    world.pass(180).await;
+    assert_eq!((created(&world, "batch", "jobs"), world.metric(MISSED)), (600, 0.0));
+    world.end().await;
+}
