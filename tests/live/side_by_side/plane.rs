@@ -45,16 +45,26 @@ impl Plane {
     /// Two fresh ones at work, the first with their controllers, the second with ours.
     pub(crate) async fn pair(compared: &Compared) -> [Self; 2] {
         turns::take(Load::Timed);
-        let Compared { theirs: controllers, ours: flags } = compared;
         let mut theirs = Self::start().await;
         let mut ours = Self::start().await;
-        theirs.plane.start_controller_manager(&format!("{controllers},{COLLECTOR}"), &THEIR_FLAGS);
+        theirs.start_built_in(compared);
         ours.plane.start_controller_manager(COLLECTOR, &THEIR_FLAGS);
         let mut command = Command::new(env!("CARGO_BIN_EXE_cronjob-controller"));
         command.arg("run").arg(format!("--kubeconfig={}", ours.plane.admin_kubeconfig().display()));
         command.args(["--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=0"]);
-        ours.plane.spawn("ours", command.args(*flags));
+        ours.plane.spawn("ours", command.args(compared.ours));
         [theirs, ours]
+    }
+
+    /// Another control plane like the first of [`Self::pair`].
+    pub(crate) async fn built_in(compared: &Compared) -> Self {
+        let mut plane = Self::start().await;
+        plane.start_built_in(compared);
+        plane
+    }
+
+    fn start_built_in(&mut self, compared: &Compared) {
+        self.plane.start_controller_manager(&format!("{},{COLLECTOR}", compared.theirs), &THEIR_FLAGS);
     }
 
     async fn start() -> Self {

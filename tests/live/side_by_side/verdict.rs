@@ -75,6 +75,11 @@ impl Verdict {
         }
     }
 
+    /// The differences that no rule explains, and the expected ones that did not occur.
+    pub(crate) fn faults(&self) -> &[String] {
+        &self.faults
+    }
+
     /// Prints the summary; fails for what no rule explains, with what `ours` has logged.
     pub(crate) fn conclude(&self, ours: &Plane) {
         println!("{}", self.summary());

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
 use cronjob_controller::model::compare_versions;
+use futures::future::join_all;
 use serde_json::{Value, json};
 
 use super::cases::{Case, shortest_run};
@@ -30,8 +31,15 @@ impl Stage {
         Self { plane, clock: Clock::system(), jobs, pods }
     }
 
+    /// Plays the cases concurrently, and returns their records in the same order.
+    pub(crate) async fn play_all(&self, cases: &[&Case]) -> Vec<Record> {
+        let mut records = join_all(cases.iter().map(|case| self.play(case))).await;
+        self.conclude(cases, &mut records).await;
+        records
+    }
+
     /// Plays one case to its end, or to a step that waits in vain.
-    pub(crate) async fn play(&self, case: &Case) -> Record {
+    async fn play(&self, case: &Case) -> Record {
         let mut record = Record::new(&facts::REPEATED);
         for (number, step) in case.script.iter().enumerate() {
             if !self.take(case.name, step).await {
@@ -43,7 +51,7 @@ impl Stage {
     }
 
     /// Adds to the record of each case what there is in the end, when nothing happens any more.
-    pub(crate) async fn conclude(&self, cases: &[Case], records: &mut [Record]) {
+    async fn conclude(&self, cases: &[&Case], records: &mut [Record]) {
         let events = self.plane.last_events().await;
         let pods = self.pods.lock().unwrap();
         let names = facts::names(&pods);
