@@ -245,3 +245,20 @@ fn the_cronjobs_that_releases_have_written_are_read_and_written_without_loss() {
         assert_eq!(encode_history(cronjob.history.get(), &cronjob.uid), *stored);
     }
 }
+
+#[test]
+fn the_histories_of_release_0_8_are_read_and_written_without_loss() {
+    #[derive(serde::Deserialize)]
+    struct Line {
+        history: Box<serde_json::value::RawValue>,
+    }
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/histories/0.8.0-histories.jsonl");
+    let lines = std::fs::read_to_string(path).unwrap();
+    assert_eq!(lines.lines().count(), 5);
+    for line in lines.lines() {
+        let Line { history } = serde_json::from_str(line).unwrap();
+        let fields: serde_json::Value = history.get().parse().unwrap();
+        let uid = fields["uid"].as_str().unwrap().into();
+        assert_eq!(encode_history(decode_history(history.get(), &uid).get(), &uid), history.get());
+    }
+}
