@@ -60,6 +60,11 @@ impl<T: Cached, P: 'static> CacheView<T, P> {
         self.cache
             .subscribe(name, move |change| project(&change, |entry| part(entry)).into_iter().for_each(&subscriber));
     }
+
+    /// What a change of an entry means for the part, for a subscriber that needs the whole entry too.
+    pub(crate) fn change_of_part(&self, change: &Change<T>) -> Option<Change<P>> {
+        project(change, |entry| (self.part)(entry))
+    }
 }
 
 /// Translates a change of an entry into the change of one of its parts. An update that removes the part becomes a

@@ -4,12 +4,14 @@
 //! sends no 429, so there are few permits, and a flow earns more only while responses keep arriving.
 //!
 //! 1. Each row of `table` has its own permits. A request takes an earned one, else a shared one, else a reserved one.
-//! 2. The flows take turns, in the order of their [`Position`].
+//! 2. A flow has one waiting *list* for each [`RequestGroup`]. The lists of a group take turns, in the order of their
+//!    [`Position`], and [`Pool::next`] chooses between the groups.
 //! 3. The reserve is for flows that have nothing in flight and are not slow. The smallest namespace goes first.
 //! 4. Each good response earns its flow one more permit for a short time.
 //!
 //! A waiter can be dropped at any time. Choosing the next request does not scan the namespaces.
 
+mod flow;
 mod table;
 
 use std::collections::BTreeMap;
@@ -19,41 +21,17 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use self::flow::{Flow, Position, Rank};
 pub(crate) use self::table::RequestKind;
 use self::table::{Row, Source};
 use super::metrics::LaneMetrics;
 use super::ticket::Ticket;
 use crate::clock::Clock;
-use crate::model::Class;
+use crate::model::{ByGroup, RequestGroup};
 use crate::util::lock::Mutex;
 
-/// How long requests may queue at a webhook.
-const QUEUE_DELAY: Duration = Duration::from_millis(500);
-/// A response this late does not show that a webhook can take more.
-const LATE: Duration = Duration::from_secs(2);
-/// The lowest `timeoutSeconds` that a webhook can have. A faster failure is not a timeout.
-const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// A response this slow counts as a timeout, because with `failurePolicy: Ignore` a timeout looks like a success.
-const SLOW: Duration = Duration::from_secs(5);
-/// A flow keeps no more earned permits, because no row has that many.
-const MOST_EARNED: usize = 64;
 const FORGET_AFTER: Duration = Duration::from_secs(10 * 60);
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
-
-/// The order within a flow: class, then arrival.
-type Rank = (Class, u64);
-
-/// The order of the flows that wait for the same permits. The lowest goes first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Position {
-    /// For the reserve, the number of the namespace's waiting requests of all kinds. Otherwise 0.
-    backlog: usize,
-    in_flight: usize,
-    /// False if its next request is of [`Class::First`].
-    can_wait: bool,
-    last_served: u64,
-    next: Rank,
-}
 
 pub(super) struct Permits {
     clock: Clock,
@@ -76,27 +54,19 @@ type Flows = BTreeMap<RequestKind, Flow>;
 /// The permits of one row and source.
 #[derive(Default)]
 struct Pool {
-    in_use: usize,
-    /// The flows that may take one. An earned permit may have expired since.
-    waiting: BTreeMap<Position, (Arc<str>, RequestKind)>,
+    in_use: ByGroup<usize>,
+    /// The lists that may take one. An earned permit may have expired since.
+    waiting: ByGroup<BTreeMap<Position, ListKey>>,
+    /// The group that got the last one.
+    last_served: RequestGroup,
 }
 
-#[derive(Default)]
-struct Flow {
-    waiting: BTreeMap<Rank, oneshot::Sender<Permit>>,
-    in_flight: usize,
-    earned_in_flight: usize,
-    /// When each earned permit expires.
-    earned: Vec<Instant>,
-    /// The lowest latency of a good response in the current burst.
-    fastest: Option<Duration>,
-    /// Whether the last response timed out, or nearly did.
-    is_slow: bool,
-    /// The [`State::sequence`] of its first request.
-    arrived: u64,
-    /// That of its last permit.
-    last_served: Option<u64>,
-    last_released: Option<Instant>,
+/// Identifies a waiting list.
+#[derive(Clone)]
+struct ListKey {
+    namespace: Arc<str>,
+    kind: RequestKind,
+    group: RequestGroup,
 }
 
 /// Allows one request. Dropping it releases the permit.
@@ -104,6 +74,8 @@ pub(super) struct Permit {
     permits: Arc<Permits>,
     namespace: Arc<str>,
     pub(super) kind: RequestKind,
+    /// The group in whose turn it was granted.
+    group: RequestGroup,
     source: Source,
     response: Option<(u16, Duration)>,
 }
@@ -139,11 +111,12 @@ impl Permits {
     fn grant(self: &Arc<Self>, row: Row) {
         loop {
             let mut state = self.state.lock();
-            let Some((namespace, kind, source)) = state.next(row) else { return };
-            let Some(sender) = state.take(&namespace, kind, source, self.clock.mono()) else { continue };
+            let Some((list, source)) = state.next(row) else { return };
+            let Some(sender) = state.take(&list, source, self.clock.mono()) else { continue };
             // Unlock first: if the waiter is gone, the permit is dropped below, which takes the lock again.
             drop(state);
-            drop(sender.send(Permit { permits: self.clone(), namespace, kind, source, response: None }));
+            let ListKey { namespace, kind, group } = list;
+            drop(sender.send(Permit { permits: self.clone(), namespace, kind, group, source, response: None }));
         }
     }
 }
@@ -153,13 +126,7 @@ impl State {
         self.sweep(now);
         self.sequence += 1;
         let rank = (ticket.class, self.sequence);
-        self.update(&ticket.namespace, ticket.kind(), |flow| {
-            // A webhook may have become slower since the last burst.
-            if flow.is_idle_for(SLOW, now) {
-                flow.fastest = None;
-            }
-            flow.waiting.insert(rank, sender);
-        });
+        self.update(&ticket.namespace, ticket.kind(), |flow| flow.push(ticket.group, rank, sender, now));
         rank
     }
 
@@ -175,125 +142,79 @@ impl State {
         });
     }
 
-    /// The flow of `row` that is next for a free permit.
-    fn next(&self, row: Row) -> Option<(Arc<str>, RequestKind, Source)> {
+    /// The list of `row` that is next for a free permit.
+    fn next(&self, row: Row) -> Option<(ListKey, Source)> {
         Source::ALL.into_iter().find_map(|source| {
             let pool = self.pools.get(&(row, source))?;
-            let (_, (namespace, kind)) = pool.waiting.first_key_value()?;
-            (pool.in_use < row.permits(source)).then(|| (namespace.clone(), *kind, source))
+            if pool.in_use.values().sum::<usize>() >= row.permits(source) {
+                return None;
+            }
+            Some((pool.next(source)?.clone(), source))
         })
     }
 
-    /// Starts the next request of a flow. If its earned permit has expired, it only leaves the queue for those.
-    fn take(
-        &mut self,
-        namespace: &Arc<str>,
-        kind: RequestKind,
-        source: Source,
-        now: Instant,
-    ) -> Option<oneshot::Sender<Permit>> {
+    /// Starts the next request of a list. If its earned permit has expired, it only leaves the queue for those.
+    fn take(&mut self, list: &ListKey, source: Source, now: Instant) -> Option<oneshot::Sender<Permit>> {
         self.sequence += 1;
         let sequence = self.sequence;
-        let sender = self.update(namespace, kind, |flow| {
-            flow.earned.retain(|expiry| now < *expiry);
-            if !flow.may_take(source) {
-                return None;
-            }
-            let (_, sender) = flow.waiting.pop_first()?;
-            flow.in_flight += 1;
-            flow.earned_in_flight += usize::from(source.is_earned());
-            flow.last_served = Some(sequence);
-            Some(sender)
-        })?;
-        self.pools.entry((kind.row(), source)).or_default().in_use += 1;
+        let sender = self.update(&list.namespace, list.kind, |flow| flow.take(list.group, source, sequence, now))?;
+        let pool = self.pools.entry((list.kind.row(), source)).or_default();
+        pool.in_use[list.group] += 1;
+        pool.last_served = list.group;
         Some(sender)
     }
 
     fn release(&mut self, permit: &Permit, now: Instant) {
-        self.pools.entry((permit.kind.row(), permit.source)).or_default().in_use -= 1;
-        self.update(&permit.namespace, permit.kind, |flow| {
-            flow.in_flight -= 1;
-            flow.earned_in_flight -= usize::from(permit.source.is_earned());
-            flow.last_released = Some(now);
-            if let Some((code, latency)) = permit.response {
-                flow.on_response(permit.kind.row(), code, latency, now);
-            }
-        });
+        self.pools.entry((permit.kind.row(), permit.source)).or_default().in_use[permit.group] -= 1;
+        self.update(&permit.namespace, permit.kind, |flow| flow.release(permit, now));
     }
 
-    /// Changes a flow, and keeps the positions of its namespace's flows current.
+    /// Changes a flow, and keeps the positions of its namespace's lists current.
     fn update<T>(&mut self, namespace: &Arc<str>, kind: RequestKind, change: impl FnOnce(&mut Flow) -> T) -> T {
         let flows = self.namespaces.entry(namespace.clone()).or_default();
-        for_each_position(flows, |kind, source, position| {
-            self.pools.entry((kind.row(), source)).or_default().waiting.remove(&position);
+        for_each_position(flows, |kind, group, source, position| {
+            self.pools.entry((kind.row(), source)).or_default().waiting[group].remove(&position);
         });
-        let new_flow = || Flow { arrived: self.sequence, ..Flow::default() };
-        let result = change(flows.entry(kind).or_insert_with(new_flow));
-        for_each_position(flows, |kind, source, position| {
-            self.pools.entry((kind.row(), source)).or_default().waiting.insert(position, (namespace.clone(), kind));
+        let result = change(flows.entry(kind).or_default());
+        for_each_position(flows, |kind, group, source, position| {
+            let list = ListKey { namespace: namespace.clone(), kind, group };
+            self.pools.entry((kind.row(), source)).or_default().waiting[group].insert(position, list);
         });
         result
     }
 }
 
-/// Visits each flow that has a waiting request, once for each source that it may use.
-fn for_each_position(flows: &Flows, mut visit: impl FnMut(RequestKind, Source, Position)) {
-    let backlog = flows.values().map(|flow| flow.waiting.len()).sum();
+/// Visits each list that has a waiting request, once for each source that it may use.
+fn for_each_position(flows: &Flows, mut visit: impl FnMut(RequestKind, RequestGroup, Source, Position)) {
+    let backlog = flows.values().map(Flow::waiting).sum();
     for (kind, flow) in flows {
-        let Some((&next, _)) = flow.waiting.first_key_value() else { continue };
-        for source in Source::ALL.into_iter().filter(|source| flow.may_take(*source)) {
-            // New flows go first for the reserve, by their deadlines. For the other permits they join at the back, so
-            // that a stream of them starves no other flow.
-            let (backlog, last_served) = match source {
-                Source::Reserved => (backlog, flow.last_served.unwrap_or(0)),
-                _ => (0, flow.last_served.unwrap_or(flow.arrived)),
-            };
-            let can_wait = next.0 != Class::First;
-            let position = Position { backlog, in_flight: flow.in_flight, can_wait, last_served, next };
-            visit(*kind, source, position);
+        for group in RequestGroup::ALL {
+            for source in Source::ALL {
+                if let Some(position) = flow.position(group, source, backlog) {
+                    visit(*kind, group, source, position);
+                }
+            }
         }
     }
 }
 
-impl Flow {
-    fn may_take(&self, source: Source) -> bool {
-        match source {
-            Source::Earned => self.earned_in_flight < self.earned.len(),
-            Source::EarnedSlowly => self.may_take(Source::Earned) && self.fastest >= Some(SHORTEST_TIMEOUT),
-            Source::Shared => true,
-            Source::Reserved => self.in_flight == 0 && !self.is_slow,
-        }
-    }
-
-    fn is_idle_for(&self, length: Duration, now: Instant) -> bool {
-        self.in_flight == 0 && self.waiting.is_empty() && self.last_released.is_none_or(|at| at + length <= now)
-    }
-
-    fn on_response(&mut self, row: Row, code: u16, latency: Duration, now: Instant) {
-        let has_failed = matches!(code, 0 | 500..);
-        self.is_slow = latency >= if has_failed { SHORTEST_TIMEOUT } else { SLOW };
-        if self.is_slow || has_failed || code == 429 {
-            return;
-        }
-        let earned_for = self.earned_for(row, latency);
-        self.fastest = Some(latency.min(self.fastest.unwrap_or(latency)));
-        let Some(earned_for) = earned_for else { return };
-        if self.earned.len() == MOST_EARNED {
-            self.earned.remove(0);
-        }
-        self.earned.push(now + earned_for);
-    }
-
-    /// For how long a response earns a permit, if it does.
-    fn earned_for(&self, row: Row, latency: Duration) -> Option<Duration> {
-        // Such a webhook is slow without queueing.
-        let is_steady = self.fastest.is_some_and(|fastest| fastest >= QUEUE_DELAY && latency <= fastest + QUEUE_DELAY);
-        if is_steady {
-            // A permit for Pods outlasts the pause between two batches of a wide Job.
-            return Some(if matches!(row, Row::CreatePod | Row::ChangePod) { SLOW } else { LATE });
-        }
-        let fastest = latency.min(self.fastest.unwrap_or(latency));
-        (latency < LATE).then(|| LATE.min(2 * fastest + QUEUE_DELAY))
+impl Pool {
+    /// Chooses between the first lists of the two groups.
+    fn next(&self, source: Source) -> Option<&ListKey> {
+        let firsts = self.waiting.values().filter_map(BTreeMap::first_key_value);
+        // The group that holds fewer goes first, and equal groups alternate.
+        let share = |list: &ListKey| (self.in_use[list.group], list.group == self.last_served);
+        let next = match source {
+            Source::Reserved => firsts.min_by_key(|(position, _)| **position),
+            // The requests in flight count first, so that a namespace that hangs cannot hold its group's half.
+            Source::Shared => {
+                firsts.min_by_key(|(position, list)| (position.in_flight, position.can_wait, share(list)))
+            }
+            Source::Earned | Source::EarnedSlowly => {
+                firsts.min_by_key(|(position, list)| (position.can_wait, share(list)))
+            }
+        };
+        next.map(|(_, list)| list)
     }
 }
 
@@ -322,7 +243,7 @@ impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         let Self { permits, ticket, rank } = self;
         permits.metrics.queued(ticket.lane).dec();
-        permits.state.lock().update(&ticket.namespace, ticket.kind(), |flow| flow.waiting.remove(rank));
+        permits.state.lock().update(&ticket.namespace, ticket.kind(), |flow| flow.remove(ticket.group, *rank));
     }
 }
 

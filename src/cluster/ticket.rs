@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::permits::RequestKind;
-use crate::model::{Class, Flavor, WallTime};
+use crate::model::{Class, Flavor, RequestGroup, WallTime};
 
 /// Returns whether the decision behind a request still stands. It must not block.
 pub(crate) type Check<'a> = &'a (dyn Fn() -> bool + Sync);
@@ -16,6 +16,7 @@ pub(crate) struct Ticket<'a> {
     /// Empty for a request about the whole cluster.
     pub(crate) namespace: Arc<str>,
     pub(crate) lane: Lane,
+    pub(crate) group: RequestGroup,
     pub(crate) class: Class,
     /// Which permit it needs. `Objects` derives it from the request, unless it is set already.
     pub(crate) kind: Option<RequestKind>,
@@ -30,8 +31,8 @@ pub(crate) struct Ticket<'a> {
 impl Ticket<'_> {
     /// A request that goes last among its kind and is never withdrawn.
     pub(crate) fn new(purpose: &'static str, namespace: Arc<str>, lane: Lane) -> Self {
-        let class = Class::Other;
-        Self { purpose, namespace, lane, class, kind: None, precedes_create: false, send_by: None, check: None }
+        let (group, class) = (RequestGroup::Other, Class::Other);
+        Self { purpose, namespace, lane, group, class, kind: None, precedes_create: false, send_by: None, check: None }
     }
 
     /// Without a kind of its own, the lane selects one.

@@ -8,13 +8,16 @@ use std::sync::{Arc, MutexGuard, OnceLock};
 
 use rustc_hash::FxBuildHasher;
 
-use crate::model::{Job, ObjectKey, WallTime};
+use crate::model::{Job, ObjectKey, RequestGroup, WallTime};
 use crate::util::lock::Mutex;
 
-/// What the backlogs need from the controller of `batch/v1` CronJobs.
+/// What the Job controller and its backlogs need from the controller of `batch/v1` CronJobs.
 pub(super) trait Scheduler: Send + Sync {
     /// The CronJob of `job`, if this process starts its runs.
     fn cronjob_of(&self, job: &Job) -> Option<ObjectKey>;
+
+    /// The group of the requests for `job` and its Pods.
+    fn group_of(&self, job: &Job) -> RequestGroup;
 
     fn enqueue(&self, cronjob: &ObjectKey);
 }
@@ -64,6 +67,11 @@ impl Backlog {
 impl Backlogs {
     pub(super) fn connect(&self, scheduler: impl Scheduler + 'static) {
         self.scheduler.get_or_init(|| Box::new(scheduler));
+    }
+
+    /// See [`Scheduler::group_of`].
+    pub(super) fn group_of(&self, job: &Job) -> RequestGroup {
+        self.scheduler.get().map_or(RequestGroup::Other, |scheduler| scheduler.group_of(job))
     }
 
     /// Adds a reconcile of `job` to the backlog of its CronJob. Returns `None` if this process runs no such CronJob.

@@ -77,7 +77,7 @@ pub use pod::{
     COMPLETION_INDEX, ConditionStatus, ContainerStatus, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod,
     PodCondition, PodPhase, TRACKING_FINALIZER, Termination,
 };
-pub(crate) use request_order::Class;
+pub(crate) use request_order::{ByGroup, Class, RequestGroup};
 pub(crate) use role::{CronJobSelector, Role};
 pub(crate) use rules::named_rules;
 pub(crate) use run::{

@@ -52,7 +52,7 @@ pub(crate) use self::zones::{InvalidSchedule, are_due_alike, fingerprint, load_z
 pub use self::zones::{can_run, effective_schedule};
 #[cfg(fuzzing)]
 pub(crate) use self::{annotations::fuzz::run as fuzz_annotations, calendar::fuzz::run as fuzz_calendar};
-use crate::model::{Cutoff, History, Policy, Reason, SkipCause, WallTime};
+use crate::model::{Cutoff, History, Policy, Reason, RequestGroup, SkipCause, WallTime};
 use crate::schedule::Zone;
 
 /// The runs of one CronJob at one point in time.
@@ -147,6 +147,11 @@ impl Plan {
     /// Like [`Self::stored_pending_runs`], but `None` if there is a [`RunHold`].
     pub(crate) fn pending_runs_unless_held(&self) -> Option<PendingRuns> {
         self.stored_pending_runs().ok().filter(|_| self.hold().is_none())
+    }
+
+    /// See [`PendingRuns::request_group`]. It applies only to a CronJob that this controller runs.
+    pub(crate) fn request_group(&self, time: WallTime) -> RequestGroup {
+        self.pending_runs().map_or(RequestGroup::Other, |pending_runs| pending_runs.request_group(time))
     }
 
     /// Why no scheduled run starts. Of several reasons, it returns the one that the controller checks first.

@@ -5,9 +5,11 @@
 //! scheduled time plus the offset of the annotation `jitter`. It is *pending* once its start time has come, if it is
 //! scheduled after the last run.
 //!
-//! The submodule `search` finds runs among excluded times, and `requests` finds those of a backfill. The rules that
-//! comments name, such as `edit-floor`, are the differences from upstream that `docs/parity.md` lists.
+//! The submodule `search` finds runs among excluded times, `requests` finds those of a backfill, and `group` tells
+//! whether a run is time-sensitive. The rules that comments name, such as `edit-floor`, are the differences from
+//! upstream that `docs/parity.md` lists.
 
+mod group;
 mod requests;
 mod search;
 

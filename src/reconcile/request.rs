@@ -12,7 +12,7 @@ use super::coordinator::Coordinator;
 use super::edits::Edit;
 use crate::model::{
     ApiFailure, Class, CronJob, CronJobSelector, CronJobStatus, EventContent, FinishedRun, History, InvalidReason, Job,
-    NewJob, ObjectKey, RunRecord, Uid, WallTime,
+    NewJob, ObjectKey, RequestGroup, RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 
@@ -179,6 +179,7 @@ pub(crate) enum Expiry {
 pub(crate) struct Priority {
     /// Whether a run is waiting for the response.
     pub(crate) is_urgent: bool,
+    pub(crate) group: RequestGroup,
     /// `None` for upkeep, which follows all runs.
     pub(crate) class: Option<Class>,
     /// It deletes a Job whose replacement must follow without another wait.

@@ -3,6 +3,8 @@
 //! A serial webhook handles one request at a time. The permits must keep its latency below the webhook timeout without
 //! slowing down writes to fast webhooks.
 
+mod groups;
+
 use futures::future::join_all;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
@@ -39,10 +41,21 @@ async fn burst(
     count: usize,
     namespaces: impl Iterator<Item = usize> + Clone,
 ) -> (Duration, Duration) {
+    burst_in(RequestGroup::Other, permits, kind, webhook, count, namespaces).await
+}
+
+async fn burst_in(
+    group: RequestGroup,
+    permits: &Arc<Permits>,
+    kind: RequestKind,
+    webhook: &Webhook,
+    count: usize,
+    namespaces: impl Iterator<Item = usize> + Clone,
+) -> (Duration, Duration) {
     let start = permits.clock.mono();
     let writes = namespaces.cycle().take(count).map(async |namespace| {
         let ticket = Ticket::new("test", namespace.to_string().into(), Lane::Create);
-        let ticket = Ticket { kind: Some(kind), ..ticket };
+        let ticket = Ticket { kind: Some(kind), group, ..ticket };
         let permit = permits.acquire(&ticket).await;
         let sent = permits.clock.mono();
         let _worker = webhook.workers.acquire().await;
@@ -232,7 +245,8 @@ async fn cancelled_writes_leave_no_permit_or_flow_behind() {
     let mut state = permits.state.lock();
     state.sweep(permits.clock.mono());
     assert!(state.namespaces.is_empty());
-    assert!(state.pools.values().all(|pool| pool.in_use == 0 && pool.waiting.is_empty()));
+    assert!(state.pools.values().all(|pool| pool.in_use.values().all(|permits| *permits == 0)));
+    assert!(state.pools.values().all(|pool| pool.waiting.values().all(BTreeMap::is_empty)));
     assert_eq!(permits.metrics.queued(Lane::Create).get(), 0);
 }
 

@@ -8,7 +8,9 @@ use crate::api::{
     new_job_body, status_and_history_patch, wire,
 };
 use crate::cluster::{ApiClient, Check, Handover, Lane, Objects, Patch, Received, RequestKind, Ticket};
-use crate::model::{ApiFailure, Class, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, StoredEvent};
+use crate::model::{
+    ApiFailure, Class, Flavor, Job, JobObject, NewJob, ObjectKey, POOL_LABEL, RequestGroup, StoredEvent,
+};
 use crate::plan::CronJobObject;
 use crate::reconcile::{Priority, ReconcileRequest, ReconcileResponse};
 
@@ -59,6 +61,7 @@ impl Calls {
             purpose,
             namespace: key.namespace.clone(),
             lane: if priority.is_urgent { Lane::Create } else { lane },
+            group: priority.group,
             class: priority.class.unwrap_or(Class::Other),
             kind: priority.precedes_create.then_some(RequestKind::CreateJob(self.flavor)),
             precedes_create: priority.precedes_create,
@@ -137,19 +140,19 @@ impl Calls {
 
     /// Deletes the Job with foreground propagation, so that the garbage collector deletes its Pods although a finalizer
     /// keeps the Job itself.
-    pub(super) async fn delete_in_foreground(&self, job: &Job) -> Result<(), ApiFailure> {
+    pub(super) async fn delete_in_foreground(&self, job: &Job, group: RequestGroup) -> Result<(), ApiFailure> {
         let lane = if job.scheduled_time.is_some() { Lane::Create } else { Lane::Delete };
-        let jobs = self.jobs(for_run_of(job, "stop Pods of deleted Job", lane));
+        let jobs = self.jobs(for_run_of(job, "stop Pods of deleted Job", lane, group));
         match jobs.delete(&job.key, || delete_body(job.uid.as_str(), Some("Foreground"))).await {
             Err(failure) if !failure.is_not_found() && !failure.is_other_uid() => Err(failure),
             _ => Ok(()),
         }
     }
 
-    pub(super) async fn remove_finalizer(&self, job: &JobObject) -> Result<(), ApiFailure> {
+    pub(super) async fn remove_finalizer(&self, job: &JobObject, group: RequestGroup) -> Result<(), ApiFailure> {
         // The Pods of a replaced Job keep running until the Job is gone, so that patch is as urgent as a creation.
         let lane = if job.finish.is_none() { Lane::Create } else { Lane::Delete };
-        self.jobs(for_run_of(job, "remove Job finalizer", lane))
+        self.jobs(for_run_of(job, "remove Job finalizer", lane, group))
             .patch(&job.key, Patch::Json, || finalizer_patch(job))
             .await
             .map(drop)
@@ -188,9 +191,9 @@ fn for_report(purpose: &'static str, key: &ObjectKey) -> Ticket<'static> {
     Ticket { kind: Some(RequestKind::ReportRead), ..Ticket::new(purpose, key.namespace.clone(), Lane::Read) }
 }
 
-fn for_run_of(job: &Job, purpose: &'static str, lane: Lane) -> Ticket<'static> {
+fn for_run_of(job: &Job, purpose: &'static str, lane: Lane, group: RequestGroup) -> Ticket<'static> {
     let class = job.scheduled_time.map_or(Class::Other, Class::Start);
-    Ticket { class, ..Ticket::new(purpose, job.key.namespace.clone(), lane) }
+    Ticket { group, class, ..Ticket::new(purpose, job.key.namespace.clone(), lane) }
 }
 
 fn cronjob(received: Result<Received, ApiFailure>) -> Result<Arc<CronJobObject>, ApiFailure> {

@@ -75,7 +75,7 @@ impl Finalizers {
         if !self.can_release(job).await? {
             return Ok(false);
         }
-        let failure = match self.0.calls.remove_finalizer(job).await {
+        let failure = match self.0.calls.remove_finalizer(job, self.0.own_cronjobs.group_of(job)).await {
             Err(failure) if !failure.is_not_found() => failure,
             _ => return Ok(true),
         };
@@ -109,7 +109,7 @@ impl Finalizers {
     }
 
     async fn stop_pods(&self, job: &JobObject, progress: &mut ReleaseProgress) {
-        match self.0.calls.delete_in_foreground(job).await {
+        match self.0.calls.delete_in_foreground(job, self.0.own_cronjobs.group_of(job)).await {
             Ok(()) => progress.stopped = Some(job.uid.clone()),
             Err(failure) => {
                 let action = format!("stop the Pods of the deleted Job {}", job.key.name);

@@ -21,6 +21,7 @@ mod handlers;
 mod jobs;
 mod managed_by;
 mod monitor_io;
+mod own_cronjobs;
 mod permissions;
 mod reporter;
 mod scheduler;
@@ -44,6 +45,7 @@ use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
 pub(super) use self::monitor_io::LogRate;
 use self::monitor_io::{MonitorIo, Reads};
+use self::own_cronjobs::OwnCronJobs;
 use self::permissions::Permissions;
 use self::reporter::Reporter;
 use self::scheduler::CronJobScheduler;
@@ -67,11 +69,14 @@ pub(super) struct CronJobController {
 impl CronJobController {
     /// Builds the controller and its three queues without starting them.
     pub(super) fn new(registration: &Registration, flavor: Flavor, deps: &Deps, options: &Options) -> Self {
+        let cronjobs = &deps.caches.cronjobs[flavor as usize];
+        let (selector, local_zone) = (deps.run_options.selector(), options.local_zone);
         let shared = Arc::new(Shared {
-            settings: Settings { flavor, local_zone: options.local_zone },
+            settings: Settings { flavor, local_zone },
             options: deps.run_options.clone(),
             namespace: deps.namespace.clone(),
-            cronjobs: deps.caches.cronjobs[flavor as usize].clone(),
+            cronjobs: cronjobs.clone(),
+            own_cronjobs: OwnCronJobs { cronjobs: cronjobs.clone(), selector, local_zone },
             jobs: Jobs::new(deps.caches.jobs[flavor as usize].clone()),
             monitor_io: MonitorIo::new(deps, flavor),
             created_jobs: deps.created_jobs.clone(),
@@ -103,11 +108,7 @@ impl CronJobController {
         engine.concurrency = Reads::CONCURRENCY;
         let reads = TermQueue::new(Reads(shared.clone()), engine);
         if let Some(backlogs) = &shared.backlogs {
-            backlogs.connect(CronJobScheduler {
-                cronjobs: shared.cronjobs.clone(),
-                selector: shared.options.selector(),
-                queue: queue.downgrade(),
-            });
+            backlogs.connect(CronJobScheduler { own_cronjobs: shared.own_cronjobs.clone(), queue: queue.downgrade() });
         }
         let weak = queue.downgrade();
         shared.monitor_io.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)), reads.downgrade());

@@ -9,6 +9,7 @@ use super::calls::Calls;
 use super::coordination::Table;
 use super::jobs::Jobs;
 use super::monitor_io::MonitorIo;
+use super::own_cronjobs::OwnCronJobs;
 use super::permissions::Permissions;
 use super::reporter::Reporter;
 use crate::cache::Cache;
@@ -31,6 +32,7 @@ pub(super) struct Shared {
     /// `None` for the whole cluster.
     pub(super) namespace: Option<Arc<str>>,
     pub(super) cronjobs: Cache<CronJobObject>,
+    pub(super) own_cronjobs: OwnCronJobs,
     pub(super) jobs: Jobs,
     pub(super) monitor_io: MonitorIo,
     pub(super) created_jobs: CreatedJobs,

@@ -5,8 +5,10 @@
 //! - A Job is deleted only after a GET has confirmed that it has expired, and only if it still has the same uid.
 //! - Only finished Jobs with a TTL have an actor.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::backlogs::Backlogs;
 use super::controller::Controller;
 use super::job::Calls;
 use super::term::{EngineSetup, Queue, TermQueue, TermReconciler};
@@ -17,7 +19,7 @@ use crate::clock::Clock;
 use crate::cluster::{Change, Lane, Ticket};
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
 use crate::jobs::expires_at;
-use crate::model::{ApiFailure, BatchJob, ObjectKey, WallTime};
+use crate::model::{ApiFailure, BatchJob, ObjectKey, RequestGroup, WallTime};
 use crate::telemetry::JobMetrics;
 
 /// The first retry delay after the API server has rejected a deletion, for example for a missing RBAC permission. Each
@@ -31,6 +33,7 @@ const MAX_REJECTION_DELAY: Duration = Duration::from_secs(1000);
 pub(super) struct ExpiredJobs {
     jobs: JobView,
     calls: Calls,
+    backlogs: Arc<Backlogs>,
     clock: Clock,
     metrics: JobMetrics,
 }
@@ -43,7 +46,9 @@ impl ExpiredJobs {
     /// The GET or the DELETE failed.
     async fn delete(&self, cached: &BatchJob) -> Result<Option<WallTime>, ApiFailure> {
         let ticket = |purpose| Ticket::new(purpose, cached.key.namespace.clone(), Lane::Delete);
-        let live = match self.calls.read(ticket("read expired Job"), &cached.key).await {
+        let job = self.jobs.cache.get(&cached.key);
+        let calls = self.calls.in_group(job.map_or(RequestGroup::Other, |job| self.backlogs.group_of(&job)));
+        let live = match calls.read(ticket("read expired Job"), &cached.key).await {
             Err(failure) if failure.is_not_found() => return Ok(None),
             live => live?,
         };
@@ -53,7 +58,7 @@ impl ExpiredJobs {
         match due(&live) {
             Some(at) if at <= self.clock.wall() => {
                 let body = || delete_body(live.uid.as_str(), Some("Foreground"));
-                match self.calls.jobs(ticket("delete expired Job")).delete(&cached.key, body).await {
+                match calls.jobs(ticket("delete expired Job")).delete(&cached.key, body).await {
                     Ok(()) => {}
                     // The Job is already deleted, and another one may have taken its name.
                     Err(failure) if failure.is_not_found() || failure.is_other_uid() => return Ok(None),
@@ -172,6 +177,7 @@ impl ExpiryController {
         let expired = ExpiredJobs {
             jobs: jobs.clone(),
             calls: Calls::new(deps.api.clone()),
+            backlogs: deps.backlogs.clone(),
             clock: deps.clock.clone(),
             metrics: deps.metrics.jobs.clone(),
         };

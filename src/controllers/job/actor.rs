@@ -209,7 +209,8 @@ impl Reconciler for BatchJobs {
     }
 
     async fn step(&self, key: &ObjectKey, state: &mut JobState, pending: Self::Mail, context: &StepContext) -> Next {
-        let visit = self.shared.scheduler_queue.as_ref().map(|queue| queue.visit(key));
+        let group = self.shared.group_of(key);
+        let visit = self.shared.scheduler_queue.as_ref().map(|queue| queue.visit(key, group));
         let (memory, pending) = (&mut state.memory, state.waiting.take().or(pending));
         // The name may by now belong to a Job that another controller manages.
         let Some(job) = self.shared.jobs.get(key).filter(|job| self.shared.job_scope.covers(job)) else {
@@ -232,7 +233,7 @@ impl Reconciler for BatchJobs {
         }
         let begun = self.shared.clock.mono();
         let pending = pending.or_else(|| self.shared.add_to_backlog(key));
-        let mut api = self.shared.calls.clone();
+        let mut api = self.shared.calls.in_group(group);
         if visit.is_some() {
             api = api.with_turn_at(context.now);
         }

@@ -11,20 +11,28 @@ use crate::api::{
 use crate::cache::CachedPod;
 use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, Ticket};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
-use crate::model::{ApiFailure, BatchJob, BatchJobStatus, Class, Flavor, LabelSelector, ObjectKey, WallTime};
+use crate::model::{
+    ApiFailure, BatchJob, BatchJobStatus, Class, Flavor, LabelSelector, ObjectKey, RequestGroup, WallTime,
+};
 use crate::waits::{Stage, seconds_field};
 
 /// The API client of the Job controller and the TTL controller.
 #[derive(Clone)]
 pub(in crate::controllers) struct Calls {
     api: ApiClient,
+    group: RequestGroup,
     /// The position of a Pod's create among the creates of its namespace.
     pod_class: Class,
 }
 
 impl Calls {
     pub(in crate::controllers) fn new(api: ApiClient) -> Self {
-        Self { api, pod_class: Class::Other }
+        Self { api, group: RequestGroup::Other, pod_class: Class::Other }
+    }
+
+    /// A copy whose requests are in `group`.
+    pub(in crate::controllers) fn in_group(&self, group: RequestGroup) -> Self {
+        Self { group, ..self.clone() }
     }
 
     /// For Pods that have waited for their turn. Their later batches go ahead of the Pods of later turns.
@@ -33,11 +41,11 @@ impl Calls {
     }
 
     pub(in crate::controllers) fn jobs<'a>(&'a self, ticket: Ticket<'a>) -> Objects<'a> {
-        self.api.objects(ResourceKind::Jobs(Flavor::Kubernetes), ticket)
+        self.api.objects(ResourceKind::Jobs(Flavor::Kubernetes), Ticket { group: self.group, ..ticket })
     }
 
     fn pods<'a>(&'a self, ticket: Ticket<'a>) -> Objects<'a> {
-        self.api.objects(ResourceKind::Pods, ticket)
+        self.api.objects(ResourceKind::Pods, Ticket { group: self.group, ..ticket })
     }
 
     /// Reports how long a Job has waited for a turn at the scheduler.

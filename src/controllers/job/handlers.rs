@@ -13,7 +13,7 @@ use crate::engine::Wake;
 use crate::jobs::{
     Operation, Reaction, on_job_added, on_job_deleted, on_job_updated, on_pod_added, on_pod_deleted, on_pod_updated,
 };
-use crate::model::{BatchJob, ObjectKey, Pod, Uid};
+use crate::model::{BatchJob, JobObject, ObjectKey, Pod, RequestGroup, Uid};
 
 /// Routes watch events to the Job queue and the orphan queue.
 #[derive(Clone)]
@@ -26,7 +26,8 @@ pub(super) struct WatchHandler {
 }
 
 impl WatchHandler {
-    pub(super) fn on_job(&self, change: Change<BatchJob>) {
+    pub(super) fn on_job(&self, of_entry: &Change<JobObject>) {
+        let Some(change) = self.shared.jobs.change_of_part(of_entry) else { return };
         match change {
             // A Job that was created and deleted between two lists matters only for its Pods, which have their own
             // watch events.
@@ -43,12 +44,19 @@ impl WatchHandler {
                     None => on_job_added(&self.shared.job_scope, &new),
                     Some(old) => on_job_updated(&self.shared.job_scope, old, &new),
                 };
-                self.send(reaction, initial);
+                self.send(reaction, initial, RequestGroup::Other);
                 if new.finished() && !old.is_some_and(|old| old.finished()) {
                     self.on_job_finished(&new);
                 }
             }
-            Change::Deleted { last } => self.on_job_gone(&last),
+            Change::Deleted { last } => {
+                // Only the whole entry names the Job's CronJob.
+                let group = match of_entry {
+                    Change::Deleted { last } => self.shared.backlogs.group_of(last),
+                    _ => RequestGroup::Other,
+                };
+                self.on_job_gone(&last, group);
+            }
         }
     }
 
@@ -73,13 +81,13 @@ impl WatchHandler {
     }
 
     /// Removes the actor of a deleted Job, and enqueues its Pods for cleanup.
-    fn on_job_gone(&self, last: &BatchJob) {
+    fn on_job_gone(&self, last: &BatchJob, group: RequestGroup) {
         if self.shared.job_scope.covers(last) {
             self.queue.send_gone(last.key.clone(), Wake::Now.into());
             let (job, uid, version) = (last.key.clone(), last.uid.clone(), last.resource_version.clone());
-            self.enqueue_orphan(OrphanKey::Leftovers { job, uid, version }, Wake::After(COLLECTED_WITHIN));
+            self.enqueue_orphan(OrphanKey::Leftovers { job, uid, version }, Wake::After(COLLECTED_WITHIN), group);
         }
-        self.send(on_job_deleted(last), false);
+        self.send(on_job_deleted(last), false, group);
     }
 
     pub(super) fn on_pod(&self, change: Change<Pod>) {
@@ -100,7 +108,7 @@ impl WatchHandler {
             }
             Change::Deleted { last } => (on_pod_deleted(&last, &self.shared.jobs), false),
         };
-        self.send(reaction, initial);
+        self.send(reaction, initial, RequestGroup::Other);
     }
 
     /// Enqueues all unfinished Jobs after the Pods were listed again. A Pod that was created and deleted while the
@@ -115,20 +123,20 @@ impl WatchHandler {
     }
 
     /// Enqueues what `reaction` asks for, and updates its metrics. A standby replica counts too, so that the additions
-    /// and removals still match after it has become the leader.
-    fn send(&self, reaction: Reaction, initial: bool) {
+    /// and removals still match after it has become the leader. `group` applies to the requests for orphaned Pods.
+    fn send(&self, reaction: Reaction, initial: bool, group: RequestGroup) {
         self.shared.reporter.count(&reaction);
         let urgency = if initial { Wake::Listed } else { Wake::Now };
         for operation in reaction.operations {
             match operation {
                 Operation::Sync(key) => self.enqueue(key, urgency),
                 Operation::SyncAfter(key, delay) => self.enqueue(key, Wake::After(delay)),
-                Operation::Orphan(key) => self.enqueue_orphan(OrphanKey::Pod(key), urgency),
+                Operation::Orphan(key) => self.enqueue_orphan(OrphanKey::Pod(key), urgency, group),
                 // The initial list has thousands of finished Jobs, so those without a tracked Pod are skipped. A
                 // tracked Pod that is listed later is checked on its own event.
                 Operation::Sweep { uid, .. } if initial && !self.has_tracked_pod(&uid) => {}
                 Operation::Sweep { namespace, uid, selector } => {
-                    self.enqueue_orphan(OrphanKey::OfJob { namespace, uid, selector }, urgency);
+                    self.enqueue_orphan(OrphanKey::OfJob { namespace, uid, selector }, urgency, group);
                 }
             }
         }
@@ -148,9 +156,9 @@ impl WatchHandler {
         self.queue.send(key, Message { wake, pending });
     }
 
-    fn enqueue_orphan(&self, orphan_key: OrphanKey, wake: Wake) {
+    fn enqueue_orphan(&self, orphan_key: OrphanKey, wake: Wake, group: RequestGroup) {
         if !self.orphans.is_standing_by() {
-            self.orphans.send(orphan_key, wake);
+            self.orphans.send(orphan_key, (wake, group));
         }
     }
 
@@ -158,7 +166,7 @@ impl WatchHandler {
     pub(super) fn enqueue_tracked_pods(&self, pods: Vec<Arc<Pod>>) {
         for pod in pods {
             if pod.tracked {
-                self.enqueue_orphan(OrphanKey::Pod(pod.key.clone()), Wake::Listed);
+                self.enqueue_orphan(OrphanKey::Pod(pod.key.clone()), Wake::Listed, RequestGroup::Other);
             }
         }
     }

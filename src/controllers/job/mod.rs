@@ -76,8 +76,8 @@ impl JobController {
 impl Controller for JobController {
     fn subscribe(&self) {
         let (Shared { jobs, pods, .. }, handler) = (&*self.handler.shared, self.handler.clone());
-        jobs.subscribe(format!("{} of {}", jobs.cache.demand().resource, self.name), move |change| {
-            handler.on_job(change)
+        jobs.cache.subscribe(format!("{} of {}", jobs.cache.demand().resource, self.name), move |change| {
+            handler.on_job(&change)
         });
         let handler = self.handler.clone();
         pods.subscribe(pods.cache.demand().resource.to_string(), move |change| handler.on_pod(change));

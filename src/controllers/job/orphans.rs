@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::future::join_all;
 
 use super::actor::retry_of;
+use super::calls::Calls;
 use super::leftovers::COLLECTED_WITHIN;
 use super::shared::Shared;
 use crate::cluster::{Lane, Ticket};
@@ -17,7 +18,7 @@ use crate::engine::{Next, Reconciler, Retry, StepContext, Wake, stable_hash};
 use crate::jobs::{
     self, Answer, MAX_PODS_PER_STEP, StepError, free, is_gone, kept_finalizer, orphan, sweep_result, target_is_gone,
 };
-use crate::model::{LabelSelector, ObjectKey, Pod, Uid, WallTime};
+use crate::model::{LabelSelector, ObjectKey, Pod, RequestGroup, Uid, WallTime};
 use crate::util::lock::Mutex;
 use crate::util::lru::Lru;
 
@@ -98,7 +99,7 @@ impl Orphans {
     }
 
     /// Removes the tracking finalizer from those of `pods` that have lost their Job.
-    async fn free_all(&self, pods: &[Arc<Pod>]) -> Result<(), StepError> {
+    async fn free_all(&self, calls: &Calls, pods: &[Arc<Pod>]) -> Result<(), StepError> {
         let mut checked = BTreeMap::new();
         let mut lost_pods = Vec::new();
         for pod in pods {
@@ -110,7 +111,7 @@ impl Orphans {
                     Some(known) => *known,
                     None => {
                         let ticket = Ticket::new("read Job of orphaned Pod", job.namespace.clone(), Lane::Status);
-                        let live = self.shared.calls.read(ticket, &job).await;
+                        let live = calls.read(ticket, &job).await;
                         let is_gone = is_gone(&uid, Answer::Job(live))?;
                         if is_gone {
                             self.deleted_jobs.insert(uid.clone());
@@ -126,8 +127,7 @@ impl Orphans {
         }
         let mut result = Ok(());
         for batch in lost_pods.chunks(MAX_PODS_PER_STEP) {
-            let responses =
-                join_all(batch.iter().map(async |pod| self.shared.calls.perform(&free(pod), None).await)).await;
+            let responses = join_all(batch.iter().map(async |pod| calls.perform(&free(pod), None).await)).await;
             let warning = batch.iter().zip(&responses).find_map(|(pod, response)| match response {
                 Answer::Pod(Err(failure)) if !target_is_gone(failure) => Some((pod, kept_finalizer(pod, failure)?)),
                 _ => None,
@@ -148,38 +148,51 @@ impl TermReconciler for Orphans {
 
 impl Reconciler for Orphans {
     type Key = OrphanKey;
-    type Message = Wake;
-    type Mailbox = ();
-    type Mail = ();
+    /// The group is that of the deleted Job, which no cache holds any more.
+    type Message = (Wake, RequestGroup);
+    type Mailbox = RequestGroup;
+    type Mail = RequestGroup;
     type State = ();
 
     fn tenant(orphan_key: &OrphanKey) -> u64 {
         stable_hash(&**orphan_key.namespace())
     }
 
-    fn fold(&self, _orphan_key: &OrphanKey, _mailbox: &mut (), wake: Wake, _now: WallTime) -> Wake {
+    fn fold(
+        &self,
+        _orphan_key: &OrphanKey,
+        known: &mut RequestGroup,
+        (wake, group): Self::Message,
+        _now: WallTime,
+    ) -> Wake {
+        if group == RequestGroup::TimeSensitive {
+            *known = group;
+        }
         wake
     }
 
-    fn collect(&self, _orphan_key: &OrphanKey, _mailbox: &()) {}
+    fn collect(&self, _orphan_key: &OrphanKey, group: &RequestGroup) -> RequestGroup {
+        *group
+    }
 
-    fn due(&self, _orphan_key: &OrphanKey, _mail: &(), _now: WallTime) -> Option<WallTime> {
+    fn due(&self, _orphan_key: &OrphanKey, _group: &RequestGroup, _now: WallTime) -> Option<WallTime> {
         None
     }
 
     fn new_state(&self, _orphan_key: &OrphanKey) {}
 
-    async fn step(&self, orphan_key: &OrphanKey, _state: &mut (), _mail: (), context: &StepContext) -> Next {
+    async fn step(&self, orphan_key: &OrphanKey, _state: &mut (), group: RequestGroup, context: &StepContext) -> Next {
         // These requests queue behind every create. If each reconcile kept its worker meanwhile, this queue would fall
         // behind the Jobs that finish.
         context.give_way();
+        let calls = &self.shared.calls.in_group(group);
         if let OrphanKey::Leftovers { job, uid, version } = orphan_key
-            && self.delete_leftovers(job, uid, version).await
+            && self.delete_leftovers(calls, job, uid, version).await
         {
             return Next::done(Some(context.now + COLLECTED_WITHIN));
         }
         let pods = self.pods_to_check(orphan_key);
-        match self.free_all(&pods).await {
+        match self.free_all(calls, &pods).await {
             Ok(()) => Next::gone(),
             // The cached Pod was stale. That is not worth logging, and its watch event will enqueue it again.
             Err(error) if error.conflict => Next::failed(Retry::After(RETRY_CONFLICT_AFTER), None),

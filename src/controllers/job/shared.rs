@@ -10,7 +10,7 @@ use crate::controllers::backlogs::{Backlogs, PendingReconcile};
 use crate::controllers::created_jobs::CreatedJobs;
 use crate::controllers::scheduler_queue::SchedulerQueue;
 use crate::jobs::Mandate;
-use crate::model::ObjectKey;
+use crate::model::{ObjectKey, RequestGroup};
 
 /// The caches, clients and settings that the actors and watch handlers of the Job controller share.
 pub(super) struct Shared {
@@ -27,6 +27,11 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    /// The group of the requests for this Job and its Pods.
+    pub(super) fn group_of(&self, key: &ObjectKey) -> RequestGroup {
+        self.jobs.cache.get(key).map_or(RequestGroup::Other, |job| self.backlogs.group_of(&job))
+    }
+
     /// Adds a reconcile of this Job to the backlog of its CronJob. A finished Job is left out, because it needs no
     /// request.
     pub(super) fn add_to_backlog(&self, key: &ObjectKey) -> Option<Box<PendingReconcile>> {

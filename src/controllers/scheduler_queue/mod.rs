@@ -23,12 +23,13 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use self::room::FLOOR_PERIOD;
+use self::rotation::Demand;
 use self::state::{PodState, State};
 use crate::api::scheduler_name;
 use crate::cache::PodView;
 use crate::clock::Clock;
 use crate::cluster::Change;
-use crate::model::{BatchJob, ObjectKey, Pod, WallTime};
+use crate::model::{BatchJob, ObjectKey, Pod, RequestGroup, WallTime};
 use crate::telemetry::JobMetrics;
 use crate::util::lock::Mutex;
 
@@ -55,8 +56,8 @@ impl SchedulerQueue {
     }
 
     /// Begins a reconcile of the Job `key`.
-    pub(super) fn visit<'a>(&'a self, key: &'a ObjectKey) -> Visit<'a> {
-        Visit { queue: self, key, request: Mutex::default() }
+    pub(super) fn visit<'a>(&'a self, key: &'a ObjectKey, group: RequestGroup) -> Visit<'a> {
+        Visit { queue: self, key, group, request: Mutex::default() }
     }
 
     pub(super) fn on_pod(&self, change: &Change<Pod>) {
@@ -128,6 +129,7 @@ fn state_of(pod: &Pod) -> PodState {
 pub(super) struct Visit<'a> {
     queue: &'a SchedulerQueue,
     key: &'a ObjectKey,
+    group: RequestGroup,
     request: Mutex<Option<Request>>,
 }
 
@@ -154,7 +156,8 @@ impl Visit<'_> {
         let mut request = self.request.lock();
         if request.is_none() {
             let Some(scheduler) = scheduler_name(&job.spec.template.json) else { return wanted };
-            let allowed = self.queue.change(|state, now| state.take_turn(self.key, &scheduler, wanted, now));
+            let demand = Demand { group: self.group, pods: wanted };
+            let allowed = self.queue.change(|state, now| state.take_turn(self.key, &scheduler, demand, now));
             let awaits_first_turn = allowed == 0 && job.status.uncounted.is_none();
             let unstarted_since = job.creation_time.filter(|_| awaits_first_turn);
             *request = Some(Request { scheduler, wanted, allowed, created: 0, unstarted_since });
@@ -204,7 +207,8 @@ impl Drop for Visit<'_> {
             }
             if request.left_over() > 0 {
                 let since = request.unstarted_since.unwrap_or_else(|| self.queue.clock.wall());
-                state.wait(self.key, &request.scheduler, request.left_over(), since, now);
+                let demand = Demand { group: self.group, pods: request.left_over() };
+                state.wait(self.key, &request.scheduler, demand, since, now);
             }
         });
     }

@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 use tokio::time::Instant;
 
 use super::room::{Room, STALLED_AFTER};
-use super::rotation::{Rotation, Ticket};
+use super::rotation::{Demand, Rotation, Ticket};
 use crate::model::{ObjectKey, Uid, WallTime};
 
 /// How long an unhandled Pod counts. Pods that their scheduler never handles thus slow the others only briefly.
@@ -93,7 +93,7 @@ impl State {
 
     /// Returns the number of Pods in the Job's turn, or 0 if it has none. A Job that does not wait yet gets a turn at
     /// once if there is room. A turn lasts until the Job [leaves](Self::leave).
-    pub(super) fn take_turn(&mut self, key: &ObjectKey, name: &Arc<str>, wanted: usize, now: Instant) -> usize {
+    pub(super) fn take_turn(&mut self, key: &ObjectKey, name: &Arc<str>, demand: Demand, now: Instant) -> usize {
         // The Job may have been recreated with another template.
         if self.jobs.get(key).is_some_and(|known| known != name) {
             self.leave(key, now);
@@ -104,23 +104,23 @@ impl State {
             return scheduler.turns.get(key).map_or(0, |turn| turn.pods);
         }
         let load = scheduler.load(now);
-        let pods = scheduler.room.for_next_turn(load.counted, now).min(wanted);
+        let pods = scheduler.room.for_next_turn(load.counted, now).min(demand.pods);
         if pods == 0 || !load.serves(&key.namespace) {
             return 0;
         }
-        scheduler.begin_turn(key, pods, now);
+        scheduler.begin_turn(key, Demand { pods, ..demand }, now);
         self.jobs.insert(key.clone(), name.clone());
         self.turns += 1;
         pods
     }
 
     /// Makes the Job wait for a turn. If it does so already, or its turn has come, it keeps its place.
-    pub(super) fn wait(&mut self, key: &ObjectKey, name: &Arc<str>, wanted: usize, since: WallTime, now: Instant) {
+    pub(super) fn wait(&mut self, key: &ObjectKey, name: &Arc<str>, demand: Demand, since: WallTime, now: Instant) {
         if self.jobs.contains_key(key) {
             return;
         }
         let scheduler = self.schedulers.entry(name.clone()).or_default();
-        scheduler.tickets.insert(key.clone(), scheduler.rotation.push(key, wanted, since));
+        scheduler.tickets.insert(key.clone(), scheduler.rotation.push(key, demand, since));
         self.jobs.insert(key.clone(), name.clone());
         self.call_jobs(name, now);
     }
@@ -185,12 +185,12 @@ impl State {
             if most_pods == 0 {
                 return;
             }
-            let Some((key, pods)) = scheduler.rotation.pop(most_pods, |namespace| load.serves(namespace)) else {
+            let Some((key, demand)) = scheduler.rotation.pop(most_pods, |namespace| load.serves(namespace)) else {
                 return;
             };
             scheduler.tickets.remove(&key);
-            scheduler.begin_turn(&key, pods, now);
-            load.counted += pods;
+            scheduler.begin_turn(&key, demand, now);
+            load.counted += demand.pods;
             self.turns += 1;
             self.called.push(key);
         }
@@ -237,9 +237,9 @@ impl Scheduler {
         load
     }
 
-    fn begin_turn(&mut self, key: &ObjectKey, pods: usize, now: Instant) {
-        self.room.on_turn(pods, now);
-        self.turns.insert(key.clone(), Turn { began: now, pods });
+    fn begin_turn(&mut self, key: &ObjectKey, demand: Demand, now: Instant) {
+        self.room.on_turn(demand.pods, now);
+        self.turns.insert(key.clone(), Turn { began: now, pods: demand.pods });
     }
 
     fn is_idle(&self, now: Instant) -> bool {

@@ -4,10 +4,19 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::rotation::Demand;
 use super::state::{PodState, State};
 use crate::api::scheduler_name;
 use crate::clock::Clock;
-use crate::model::{ObjectKey, Uid, WallTime};
+use crate::model::{ObjectKey, RequestGroup, Uid, WallTime};
+
+fn other(pods: usize) -> Demand {
+    Demand { group: RequestGroup::Other, pods }
+}
+
+fn time_sensitive(pods: usize) -> Demand {
+    Demand { group: RequestGroup::TimeSensitive, ..other(pods) }
+}
 
 /// The queue with Jobs that create their Pods at once, and one scheduler. It advances in steps of a millisecond.
 struct Model {
@@ -18,12 +27,12 @@ struct Model {
     /// The scheduler handles one Pod in this time.
     period_ms: u64,
     watch_delay_ms: u64,
-    missing: BTreeMap<ObjectKey, usize>,
+    missing: BTreeMap<ObjectKey, Demand>,
     at_scheduler: VecDeque<Uid>,
     longest_queue: usize,
     watch_events: VecDeque<(u64, Uid, PodState)>,
-    /// The namespace of each Pod, in the order of creation.
-    created: Vec<Arc<str>>,
+    /// The namespace and the group of each Pod, in the order of creation.
+    created: Vec<(Arc<str>, RequestGroup)>,
 }
 
 impl Model {
@@ -48,9 +57,13 @@ impl Model {
     }
 
     fn add_jobs(&mut self, namespace: &str, jobs: usize, pods: usize) {
-        for number in 0..jobs {
-            let key = ObjectKey::new(namespace, format!("job-{number}"));
-            self.missing.insert(key.clone(), pods);
+        self.add_jobs_with(namespace, jobs, other(pods));
+    }
+
+    fn add_jobs_with(&mut self, namespace: &str, jobs: usize, demand: Demand) {
+        for _ in 0..jobs {
+            let key = ObjectKey::new(namespace, format!("job-{}", self.missing.len()));
+            self.missing.insert(key.clone(), demand);
             self.reconcile(&key);
         }
     }
@@ -61,17 +74,18 @@ impl Model {
         for _ in 0..allowed {
             let uid = Uid::from(self.created.len().to_string().as_str());
             self.state.on_created(key, &uid, now);
-            self.created.push(key.namespace.clone());
+            self.created.push((key.namespace.clone(), wanted.group));
             self.watch_events.push_back((self.now_ms + self.watch_delay_ms, uid.clone(), PodState::Unhandled));
             self.at_scheduler.push_back(uid);
         }
         if allowed > 0 {
             self.state.leave(key, now);
         }
-        if allowed < wanted {
-            self.state.wait(key, &self.scheduler, wanted - allowed, WallTime::UNIX_EPOCH, now);
+        let left_over = Demand { pods: wanted.pods - allowed, ..wanted };
+        if left_over.pods > 0 {
+            self.state.wait(key, &self.scheduler, left_over, WallTime::UNIX_EPOCH, now);
         }
-        self.missing.insert(key.clone(), wanted - allowed);
+        self.missing.insert(key.clone(), left_over);
     }
 
     /// Returns the number of Pods that were created meanwhile.
@@ -133,7 +147,7 @@ fn namespaces_get_equally_many_pods_however_wide_their_jobs_are() {
     model.add_jobs("several", 200, 5);
     model.pass(18);
     for namespace in ["narrow", "wide", "several"] {
-        let pods = model.created[50..].iter().filter(|name| ***name == *namespace).count();
+        let pods = model.created[50..].iter().filter(|(name, _)| **name == *namespace).count();
         assert!((270..=330).contains(&pods), "{namespace}: {pods}");
     }
 }
@@ -145,7 +159,55 @@ fn a_single_run_goes_before_hundreds_of_busy_namespaces() {
     model.pass(10);
     model.add_jobs("single", 1, 1);
     model.pass(1);
-    assert!(model.created.iter().any(|namespace| &**namespace == "single"));
+    assert!(model.created.iter().any(|(namespace, _)| &**namespace == "single"));
+}
+
+fn time_sensitive_among(pods: &[(Arc<str>, RequestGroup)]) -> usize {
+    pods.iter().filter(|(_, group)| *group == RequestGroup::TimeSensitive).count()
+}
+
+#[test]
+fn the_groups_get_equally_many_pods_however_many_namespaces_and_pods_their_jobs_have() {
+    for (few, many) in [(time_sensitive(1), other(1)), (time_sensitive(500), other(1)), (other(1), time_sensitive(5))] {
+        let mut model = Model::new(20, 5);
+        (0..40).for_each(|number| model.add_jobs_with(&format!("busy-{number}"), 50, many));
+        // The other group has been alone for a while, which gives neither a claim.
+        model.pass(10);
+        model.add_jobs_with("busy-0", 500 / few.pods, few);
+        let before = model.created.len();
+        assert!(model.pass(12) >= 575);
+        let share = time_sensitive_among(&model.created[before..][..575]);
+        assert!((260..=315).contains(&share), "{} and {} Pods: {share}", few.pods, many.pods);
+    }
+}
+
+#[test]
+fn a_single_run_of_either_group_goes_before_the_busy_namespaces_of_both() {
+    for single in [time_sensitive(1), other(1)] {
+        let mut model = Model::new(20, 5);
+        (0..400).for_each(|number| model.add_jobs(&format!("busy-{number}"), 10, 1));
+        model.pass(12);
+        (0..400).for_each(|number| model.add_jobs_with(&format!("busy-{number}"), 1, time_sensitive(1)));
+        let before = model.created.len();
+        model.add_jobs_with("single", 1, single);
+        model.pass(1);
+        assert_eq!(&*model.created[before].0, "single");
+    }
+}
+
+#[test]
+fn a_job_whose_group_changes_while_it_waits_keeps_its_place_and_leaves_nothing_behind() {
+    let mut model = Model::new(20, 5);
+    model.add_jobs("busy", 100, 1);
+    let [edited, deleted] = ["job-60", "job-99"].map(|name| ObjectKey::new("busy", name));
+    for key in [&edited, &deleted] {
+        model.missing.insert(key.clone(), time_sensitive(1));
+        model.reconcile(key);
+    }
+    model.state.leave(&deleted, model.now());
+    model.pass(5);
+    assert_eq!((model.created.len(), model.created[60].1), (99, RequestGroup::TimeSensitive));
+    assert_eq!(model.state.waiting(), 0);
 }
 
 #[test]
@@ -154,13 +216,13 @@ fn hundreds_of_stalled_namespaces_get_one_turn_each_and_keep_no_other_from_its_o
     let scheduler: Arc<str> = "default-scheduler".into();
     for number in 0..4000 {
         let key = ObjectKey::new((number % 400).to_string(), number.to_string());
-        state.wait(&key, &scheduler, 1, WallTime::UNIX_EPOCH + Duration::from_secs(number), start);
+        state.wait(&key, &scheduler, other(1), WallTime::UNIX_EPOCH + Duration::from_secs(number), start);
     }
     let after = |seconds| start + Duration::from_secs(seconds);
     (0..100).for_each(|second| state.advance(after(second)));
     let turns = state.take_called().len();
     assert!((400..500).contains(&turns), "those of the first two seconds come on top: {turns}");
-    assert_eq!(state.take_turn(&ObjectKey::new("healthy", "job"), &scheduler, 1, after(100)), 1);
+    assert_eq!(state.take_turn(&ObjectKey::new("healthy", "job"), &scheduler, other(1), after(100)), 1);
 }
 
 #[test]
@@ -182,7 +244,7 @@ fn nothing_is_remembered_after_a_burst() {
     model.pass(30);
     assert_eq!((model.created.len(), model.state.waiting()), (400, 0));
     let key = ObjectKey::new("later", "job");
-    assert_eq!(model.state.take_turn(&key, &"other".into(), 1, model.now()), 1);
+    assert_eq!(model.state.take_turn(&key, &"other".into(), other(1), model.now()), 1);
     model.state.leave(&key, model.now());
     assert_eq!(model.state.remembered(), 1, "only the scheduler of the last Job");
 }

@@ -6,7 +6,7 @@ use super::inputs::Inputs;
 use super::observed::HORIZON;
 use super::phase::{Purpose, Starting};
 use super::status::StatusDraft;
-use crate::model::{Class, Role, WallTime};
+use crate::model::{Class, RequestGroup, Role, WallTime};
 use crate::plan::RunId;
 use crate::reconcile::request::{Expiry, Priority, Protection};
 
@@ -27,6 +27,20 @@ pub(super) fn priority(
     purpose: Purpose<'_>,
     waiting: Waiting<'_>,
 ) -> Priority {
+    Priority { group: group_of(inputs, drafts, purpose), ..within_group(inputs, drafts, purpose, waiting) }
+}
+
+fn group_of(inputs: &Inputs<'_>, drafts: &Drafts<'_>, purpose: Purpose<'_>) -> RequestGroup {
+    if inputs.role(drafts.memory) != Role::Runs {
+        return RequestGroup::Other;
+    }
+    match purpose.run_to_create() {
+        Some(RunId::Scheduled(at)) => inputs.plan.request_group(*at),
+        _ => inputs.plan.request_group(inputs.now),
+    }
+}
+
+fn within_group(inputs: &Inputs<'_>, drafts: &Drafts<'_>, purpose: Purpose<'_>, waiting: Waiting<'_>) -> Priority {
     match purpose {
         Purpose::Create(starting) => {
             Priority { send_by: deadline_of_create(inputs, drafts, starting), ..for_start_of(inputs, drafts, starting) }

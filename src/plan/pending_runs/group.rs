@@ -1,0 +1,96 @@
+//! Decides whether the requests of a CronJob are time-sensitive (rule `time-sensitive-first`).
+
+use chrono::TimeDelta;
+
+use super::{PendingRuns, SECOND};
+use crate::model::{RequestGroup, WallTime};
+
+/// The longest starting deadline, and the longest gap between two runs, that make a CronJob time-sensitive.
+const TIME_SENSITIVE: TimeDelta = TimeDelta::minutes(2);
+
+impl PendingRuns {
+    /// The group of the run that is scheduled at `time`. For any other time, it is that of the last run before it.
+    pub(crate) fn request_group(&self, time: WallTime) -> RequestGroup {
+        let has_short_deadline = self.deadline_s.is_some_and(|deadline_s| deadline_s <= TIME_SENSITIVE.num_seconds());
+        if has_short_deadline || self.is_in_short_gap(time) { RequestGroup::TimeSensitive } else { RequestGroup::Other }
+    }
+
+    /// Whether the first scheduled time after `time` closely follows the one before it.
+    fn is_in_short_gap(&self, time: WallTime) -> bool {
+        let Some(next) = self.times.next(time, self.local) else { return false };
+        let Some(too_early) = next.checked_sub_signed(TIME_SENSITIVE + SECOND) else { return false };
+        self.times.next(too_early, self.local).is_some_and(|previous| previous < next)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::{Value, json};
+
+    use crate::api::decode_cronjob_object;
+    use crate::model::{RequestGroup, WallTime};
+    use crate::plan::Plan;
+    use crate::schedule::Zone;
+
+    fn is_time_sensitive(metadata: Value, spec: Value, clock_time: &str) -> bool {
+        let mut cronjob = json!({"metadata": metadata, "spec": spec});
+        (cronjob["metadata"]["namespace"], cronjob["metadata"]["name"]) = ("ns".into(), "c".into());
+        cronjob["spec"]["jobTemplate"] = json!({"spec": {}});
+        let cronjob = Arc::new(decode_cronjob_object(&cronjob.to_string()).unwrap());
+        let time: WallTime = format!("2026-03-02T{clock_time}Z").parse().unwrap();
+        Plan::of(cronjob, None, Zone::UTC, time).request_group(time) == RequestGroup::TimeSensitive
+    }
+
+    #[test]
+    fn the_gap_after_the_run_counts_up_to_two_minutes() {
+        for (schedule, time, expected) in [
+            ("* * * * *", "10:00:00", true),
+            ("*/2 * * * *", "10:00:00", true),
+            ("*/2 * * * *", "10:01:59", true),
+            ("*/3 * * * *", "10:00:00", false),
+            ("*/3 * * * *", "10:02:59", false),
+            ("0,1 10 * * *", "09:59:30", false),
+            ("0,1 10 * * *", "10:00:00", true),
+            ("0,1 10 * * *", "10:01:00", false),
+            ("@every 2m", "10:00:07", true),
+            ("@every 121s", "10:00:07", false),
+            ("0 0 30 2 *", "10:00:00", false),
+            ("invalid", "10:00:00", false),
+        ] {
+            assert_eq!(
+                is_time_sensitive(json!({}), json!({"schedule": schedule}), time),
+                expected,
+                "{schedule} {time}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_effective_deadline_counts_up_to_two_minutes() {
+        let adopted = |annotations: Value| json!({"labels": {"cronjob-controller.dev/managed": "true"}, "annotations": annotations});
+        let deadline = "cronjob-controller.dev/starting-deadline-seconds";
+        for (metadata, deadline_s, expected) in [
+            (json!({}), json!(120), true),
+            (json!({}), json!(121), false),
+            (json!({}), Value::Null, false),
+            (adopted(json!({})), json!(0), false),
+            (adopted(json!({deadline: "120"})), json!(0), true),
+            (adopted(json!({deadline: "300"})), json!(0), false),
+            (adopted(json!({"cronjob-controller.dev/missed-runs": "skip"})), json!(0), true),
+        ] {
+            let spec = json!({"schedule": "0 10 * * *", "startingDeadlineSeconds": deadline_s});
+            assert_eq!(is_time_sensitive(metadata.clone(), spec, "10:00:00"), expected, "{metadata} {deadline_s}");
+        }
+    }
+
+    #[test]
+    fn further_schedules_count_and_jitter_does_not() {
+        let annotated =
+            |name: &str, value: &str| json!({"annotations": {format!("cronjob-controller.dev/{name}"): value}});
+        let spec = json!({"schedule": "*/5 * * * *"});
+        assert!(is_time_sensitive(annotated("schedules", "0 10 * * *; 2 10 * * *"), spec.clone(), "10:00:00"));
+        assert!(!is_time_sensitive(annotated("jitter", "5m"), spec, "10:04:30"));
+    }
+}
