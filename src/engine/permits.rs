@@ -1,8 +1,8 @@
 //! Permits that limit the concurrent reconciles of one shard, in two stages.
 //!
 //! A reconcile starts with one of a few *foreground* permits, because it may have something urgent to do, such as
-//! creating a Job. Once only less urgent writes are left, it exchanges that for one of many *background* permits
-//! (`StepContext::give_way`), so that another reconcile can start.
+//! creating a Job. Once only less urgent writes are left, or its create can wait, it exchanges that for one of many
+//! *background* permits (`StepContext::give_way`), so that another reconcile can start.
 //!
 //! # Invariants
 //!
@@ -24,8 +24,8 @@ use tokio::sync::Notify;
 
 use crate::util::lock::Mutex;
 
-/// With fewer permits than this in all shards together, no reconcile steps aside. The API client can have this many
-/// requests in flight, so a lower number is the user's limit on the runs that start at once.
+/// With fewer permits than this in all shards together, a reconcile keeps its permit while it waits for something urgent.
+/// So low a number is the user's limit on the runs that are being started, queued or in flight.
 const EXACT_BELOW: usize = 96;
 
 /// The permits of one shard. Only the shard's worker acquires them. Clones share them.
@@ -161,6 +161,14 @@ impl Permit {
         }
     }
 
+    /// Like [`Self::move_to_background`], but does nothing with fewer than [`EXACT_BELOW`] permits.
+    pub(super) fn move_to_background_unless_exact(&self) {
+        let is_exact = matches!(&*self.stage.lock(), Stage::Foreground { permit, .. } if permit.foreground.is_exact);
+        if !is_exact {
+            self.move_to_background();
+        }
+    }
+
     /// Exchanges the foreground permit for a background permit, now or as soon as one is free. It does not wait.
     pub(super) fn move_to_background(&self) {
         let mut stage = self.stage.lock();
@@ -282,6 +290,15 @@ mod tests {
         let waiting =
             Vec::from_iter((0..400).filter_map(|tenant| acquire(&permits, tenant).inspect(Permit::step_aside)));
         assert_eq!(waiting.len(), 64 + 8);
+    }
+
+    #[test]
+    fn an_urgent_reconcile_moves_to_the_background_only_if_the_limit_is_not_low() {
+        for (limit, expected) in [(EXACT_BELOW - 1, EXACT_BELOW - 1), (EXACT_BELOW, 400)] {
+            let permits = Permits::for_one_of(1, limit, 1000);
+            let wait = |_| acquire(&permits, TENANT).inspect(Permit::move_to_background_unless_exact);
+            assert_eq!(Vec::from_iter((0..400).filter_map(wait)).len(), expected);
+        }
     }
 
     #[test]

@@ -103,6 +103,13 @@ impl StepContext {
         self.permit.step_aside();
     }
 
+    /// Like [`Self::give_way`], for a reconcile that still has something urgent to do. It keeps its worker if there are
+    /// so few that they are the user's limit on such work.
+    pub(crate) fn wait_without_worker(&self) {
+        self.permit.step_aside();
+        self.permit.move_to_background_unless_exact();
+    }
+
     /// Declares that this reconcile has put off its work. [`Outcome::Done`] then leaves the key's backoff as it is,
     /// because what failed before has not been tried again.
     pub(crate) fn keep_backoff(&self) {

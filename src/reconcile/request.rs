@@ -182,6 +182,8 @@ pub(crate) struct Priority {
     pub(crate) group: RequestGroup,
     /// `None` for upkeep, which follows all runs.
     pub(crate) class: Option<Class>,
+    /// Although a run waits for it, the reconcile may give up its worker.
+    pub(crate) frees_worker: bool,
     /// It deletes a Job whose replacement must follow without another wait.
     pub(crate) precedes_create: bool,
     /// It is withdrawn if it is still queued at this time.

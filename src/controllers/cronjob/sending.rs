@@ -30,6 +30,8 @@ impl Shared {
         if !priority.is_urgent {
             // No run waits for this request, so another reconcile may take the worker.
             engine.give_way();
+        } else if priority.frees_worker {
+            engine.wait_without_worker();
         } else {
             engine.step_aside();
         }

@@ -27,7 +27,17 @@ pub(super) fn priority(
     purpose: Purpose<'_>,
     waiting: Waiting<'_>,
 ) -> Priority {
-    Priority { group: group_of(inputs, drafts, purpose), ..within_group(inputs, drafts, purpose, waiting) }
+    let group = group_of(inputs, drafts, purpose);
+    let frees_worker = frees_worker(inputs, purpose, group);
+    Priority { group, frees_worker, ..within_group(inputs, drafts, purpose, waiting) }
+}
+
+/// The runs of a burst wait for their creates without a worker, so that a time-sensitive run of the same namespace gets
+/// one. For time-sensitive runs the workers limit how many creates can become stale in the queue, and without a
+/// finalizer they limit how many runs a crash can repeat.
+fn frees_worker(inputs: &Inputs<'_>, purpose: Purpose<'_>, group: RequestGroup) -> bool {
+    let waits_for_create = matches!(purpose, Purpose::Create(_) | Purpose::DeleteReplaced(..));
+    waits_for_create && group == RequestGroup::Other && inputs.protection != Protection::RecordAtOnce
 }
 
 fn group_of(inputs: &Inputs<'_>, drafts: &Drafts<'_>, purpose: Purpose<'_>) -> RequestGroup {
