@@ -24,6 +24,7 @@ use super::template::{pod, pod_status, realistic_pod};
 
 /// Requests in flight while a server is filled.
 const IN_FLIGHT: usize = 64;
+const DEADLINE_ANNOTATION: &str = "cronjob-controller.dev/starting-deadline-seconds";
 
 /// CronJobs of one kind.
 #[derive(Clone, Debug)]
@@ -46,6 +47,8 @@ pub(crate) struct Extras {
     run_history: bool,
     finished_pods: bool,
     backoff_limit: u32,
+    /// The starting deadline of one CronJob in twenty.
+    rare_deadline_s: Option<u32>,
 }
 
 impl Extras {
@@ -57,12 +60,17 @@ impl Extras {
             run_history: args.run_history,
             finished_pods: args.job_controller,
             backoff_limit: 2,
+            rare_deadline_s: None,
         }
     }
 
     /// With the marks of adoption, if `marked`.
     pub(crate) fn adopted_if(self, marked: bool) -> Self {
         Self { marked, ..self }
+    }
+
+    pub(crate) fn with_rare_deadline(self, deadline_s: u32) -> Self {
+        Self { rare_deadline_s: Some(deadline_s), ..self }
     }
 
     pub(crate) fn without_retries(self) -> Self {
@@ -163,11 +171,22 @@ impl World {
             cronjob["spec"]["successfulJobsHistoryLimit"] = 1.into();
             cronjob["spec"]["failedJobsHistoryLimit"] = 1.into();
         }
+        let deadline_s = self.deadline_s(number);
         if self.extras.marked {
             cronjob["metadata"]["labels"]["cronjob-controller.dev/managed"] = "true".into();
             cronjob["spec"]["startingDeadlineSeconds"] = 0.into();
+            if let Some(deadline_s) = deadline_s {
+                cronjob["metadata"]["annotations"] = json!({DEADLINE_ANNOTATION: deadline_s.to_string()});
+            }
+        } else if let Some(deadline_s) = deadline_s {
+            cronjob["spec"]["startingDeadlineSeconds"] = deadline_s.into();
         }
         cronjob
+    }
+
+    /// The starting deadline of a CronJob. Which of each twenty has one varies, so that they spread over the namespaces.
+    pub(crate) fn deadline_s(&self, number: usize) -> Option<u32> {
+        self.extras.rare_deadline_s.filter(|_| number % 20 == number / 20 % 19)
     }
 
     pub(crate) fn cronjob_name(&self, number: usize) -> String {
@@ -179,6 +198,16 @@ impl World {
         let mut cronjob = self.cronjob(0);
         cronjob["metadata"]["name"] = name.into();
         send(client, Method::POST, &self.cronjobs_path(0), JSON, cronjob.to_string()).await.map(drop)
+    }
+
+    /// Creates its CronJobs in the namespaces of `host`, which exist.
+    pub(crate) async fn create_inside(&self, client: &Client, host: &Self) -> anyhow::Result<()> {
+        for number in 0..self.cronjobs {
+            let mut cronjob = self.cronjob(number);
+            cronjob["metadata"]["namespace"] = host.namespace(number).into();
+            send(client, Method::POST, &host.cronjobs_path(number), JSON, cronjob.to_string()).await?;
+        }
+        Ok(())
     }
 
     async fn create_one(&self, client: &Client, number: usize) -> anyhow::Result<()> {

@@ -99,11 +99,14 @@ fn a_saved_burst_is_reported_by_its_waits_for_a_node_and_plotted() {
     let [saved, plot] = ["burst.json", "plot.svg"].map(|name| folder.path().join(name).display().to_string());
     let wait = |node_s: f64, is_skipped: bool| json!({"job_s": 1.0, "node_s": node_s, "is_skipped": is_skipped});
     let record = json!({"subject": "ours", "quiet": [wait(61.0, true)], "burst": [wait(2.0, false), wait(50.0, false)],
+        "inside": [wait(3.0, false), wait(62.0, true)], "with_deadline": [wait(2.0, false)], "past_deadline": 4,
         "plain_pods": [[0.0, 0.5], [50.0, 5.0]], "alarms": 3});
     std::fs::write(&saved, json!([record]).to_string()).unwrap();
     let tables = &measure(&["burst", "--plot", &plot, "--from", &saved])["tables"];
     assert_eq!(tables["the burst"]["ours"]["node max s"], 50.0);
     assert_eq!(tables["the quiet namespace"]["ours"]["lost"], 1.0);
+    assert_eq!(["runs", "lost"].map(|column| &tables["the burst"]["ours"][column]), [6.0, 4.0]);
+    assert_eq!(["due", "lost"].map(|column| &tables["time-sensitive runs"]["ours"][column]), [8.0, 6.0]);
     assert_eq!(tables["plain Pods"]["ours"]["node max s"], 5.0);
     assert_eq!(tables["the receiver"]["ours"]["alarms"], 3.0);
     let svg = std::fs::read_to_string(plot).unwrap();

@@ -212,6 +212,10 @@ impl Observer {
         }
     }
 
+    pub(super) fn has_job(&self, cronjob: &str, due: WallTime) -> bool {
+        self.shared.ledger().runs.get(&(due.timestamp() / 60)).is_some_and(|runs| runs.contains_key(cronjob))
+    }
+
     /// The wait of the run of `cronjob` at `due`, once its Job has finished.
     pub(super) fn wait(&self, cronjob: &str, due: WallTime) -> Option<Wait> {
         let (ledger, minute) = (self.shared.ledger(), due.timestamp() / 60);
@@ -313,7 +317,7 @@ fn on_pod(shared: &Arc<Shared>, ledger: &mut Ledger, frame: Frame) -> anyhow::Re
 async fn tend(shared: Arc<Shared>, namespace: String, name: String, deleted: CancellationToken) {
     let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
     let exit_code = u8::from(namespace.starts_with(FAILING));
-    let is_burst = namespace.starts_with(BURST);
+    let is_burst = name.starts_with(BURST);
     let (kubelet, runtime) =
         if is_burst { (&shared.burst_kubelet, shared.burst_runtime) } else { (&shared.kubelet, RUNTIME) };
     let life = kubelet.run_timed(&path, runtime, exit_code, deleted);

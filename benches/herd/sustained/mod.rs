@@ -74,7 +74,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "1000", value_parser = at_least_one)]
     rates: Vec<usize>,
 
-    /// In `sustained` and `burst`: the length of a run. Events expire after an hour.
+    /// In `sustained`: the length of a run. In `burst`: the minutes in which single runs are due. Events expire after an hour.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u8).range(1..=60))]
     minutes: u8,
 

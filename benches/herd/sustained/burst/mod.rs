@@ -1,5 +1,6 @@
-//! `burst`: many daily CronJobs are due at once. Their neighbours are a quiet namespace, namespaces with one run, CronJobs
-//! that stay with the built-in controllers, a run that fails, and the plain Pods of another client.
+//! `burst`: many daily CronJobs are due at once, some with a starting deadline. Their neighbours are frequent CronJobs
+//! inside their namespaces and in a quiet one, namespaces with one run, CronJobs that stay with the built-in controllers,
+//! a run that fails, and the plain Pods of another client.
 
 mod report;
 
@@ -20,7 +21,12 @@ use super::ledger::{BURST, FAILING, OTHER, Observer, Wait};
 use super::record::OTHERS;
 use super::{CREATE_RATE, MINUTE, Subject, load, save};
 
-const QUIET_CRONJOBS: usize = 30;
+/// So many CronJobs run every minute in the quiet namespace, and as many in those of the burst.
+const FREQUENT_CRONJOBS: usize = 30;
+/// One run in twenty of the burst has this starting deadline.
+const DEADLINE_S: u32 = 60;
+/// A create that is sent at the deadline has been answered after this time.
+const LAST_RESPONSE: Duration = Duration::from_secs(35);
 /// How many namespaces with one run are due in each minute.
 const SINGLES: usize = 10;
 /// A new leader checks the work of its predecessor, which a leader at a real midnight has long finished.
@@ -33,8 +39,18 @@ const PATIENCE_MINUTES: i32 = 30;
 struct Record {
     subject: Subject,
     namespaces: Option<usize>,
+    /// The runs that have got a Job.
     burst: Vec<Wait>,
+    /// Those of them that have a deadline.
+    #[serde(default)]
+    with_deadline: Vec<Wait>,
+    /// The runs that have got none.
+    #[serde(default)]
+    past_deadline: usize,
+    /// The runs of the frequent CronJobs that were due until the burst's last Job had finished.
     quiet: Vec<Wait>,
+    #[serde(default)]
+    inside: Vec<Wait>,
     #[serde(default)]
     singles: Vec<Wait>,
     #[serde(default)]
@@ -102,14 +118,23 @@ async fn measure(args: &Args, subject: Subject, round: usize) -> anyhow::Result<
     }
 }
 
+/// See the fields of [`Record`].
+#[derive(Default)]
+struct BurstRuns {
+    started: Vec<Wait>,
+    with_deadline: Vec<Wait>,
+    past_deadline: usize,
+}
+
 /// The CronJobs of one run.
 struct Midnight {
     subject: Subject,
     due: WallTime,
-    /// The minutes in which the neighbours are timed.
+    /// The minutes in which single runs are due.
     minutes: Vec<WallTime>,
     burst: World,
     quiet: World,
+    inside: World,
     /// One for each of `minutes`.
     singles: Vec<World>,
     others: World,
@@ -132,8 +157,12 @@ impl Midnight {
         Self {
             subject,
             due,
-            burst: world(BURST, args.cronjobs(), args.namespaces, Schedule::At(due)),
-            quiet: world("quiet", QUIET_CRONJOBS, 1, Schedule::EveryMinute),
+            burst: World {
+                extras: extras.with_rare_deadline(DEADLINE_S),
+                ..world(BURST, args.cronjobs(), args.namespaces, Schedule::At(due))
+            },
+            quiet: world("quiet", FREQUENT_CRONJOBS, 1, Schedule::EveryMinute),
+            inside: world("inside", FREQUENT_CRONJOBS, args.namespaces, Schedule::EveryMinute),
             singles: minutes.iter().copied().enumerate().map(singles_at).collect(),
             others: World { extras: extras.adopted_if(false), ..world(OTHER, OTHERS, 1, Schedule::EveryMinute) },
             failing: World { extras: extras.without_retries(), ..world(FAILING, 1, 1, Schedule::At(due)) },
@@ -152,13 +181,16 @@ impl Midnight {
         for frequent in [&self.quiet, &self.others] {
             frequent.create(client, &frequent.name).await?;
         }
+        self.inside.create_inside(client, &self.burst).await?;
         anyhow::ensure!(clock.wall() < self.due, "the CronJobs were not created before they were due");
         Ok(())
     }
 
     /// Returns `None` while anything that is timed has yet to happen.
     fn record(&self, observer: &Observer, cluster: &Cluster) -> Option<Record> {
-        let burst = waits(observer, &self.burst, &[self.due])?;
+        let BurstRuns { started: burst, with_deadline, past_deadline } = self.burst_runs(observer)?;
+        let length_s = burst.iter().filter_map(|wait| wait.job_end_s).fold(0.0, f64::max);
+        let until_the_end = Vec::from_iter((0..=length_s as i32 / 60).map(|minute| self.due + MINUTE * minute));
         let mut singles = Vec::new();
         for (world, due) in self.singles.iter().zip(&self.minutes) {
             singles.extend(waits(observer, world, &[*due])?);
@@ -167,15 +199,37 @@ impl Midnight {
         Some(Record {
             subject: self.subject,
             namespaces: Some(self.burst.namespaces),
-            quiet: waits(observer, &self.quiet, &self.minutes)?,
-            others: waits(observer, &self.others, &self.minutes)?,
+            quiet: waits(observer, &self.quiet, &until_the_end)?,
+            inside: waits(observer, &self.inside, &until_the_end)?,
+            others: waits(observer, &self.others, &until_the_end)?,
             plain_pods: plain_pods_beside(observer, &burst, self.due)?,
             burst,
+            with_deadline,
+            past_deadline,
             singles,
             alert_s,
             alarms: cluster.take_alarms(),
             stage_waits_s: BTreeMap::new(),
         })
+    }
+
+    /// Returns `None` until each run has finished or is lost.
+    fn burst_runs(&self, observer: &Observer) -> Option<BurstRuns> {
+        let is_too_late = Clock::system().wall() > self.due + Duration::from_secs(DEADLINE_S.into()) + LAST_RESPONSE;
+        let mut runs = BurstRuns::default();
+        for number in 0..self.burst.cronjobs {
+            let (name, has_deadline) = (self.burst.cronjob_name(number), self.burst.deadline_s(number).is_some());
+            if has_deadline && is_too_late && !observer.has_job(&name, self.due) {
+                runs.past_deadline += 1;
+                continue;
+            }
+            let wait = observer.wait(&name, self.due)?;
+            runs.started.push(wait);
+            if has_deadline {
+                runs.with_deadline.push(wait);
+            }
+        }
+        Some(runs)
     }
 
     fn alert_s(&self, observer: &Observer, cluster: &Cluster) -> Option<f64> {

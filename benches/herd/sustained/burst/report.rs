@@ -34,11 +34,14 @@ pub(super) fn report(args: &Args, records: &[Record]) -> Report {
     };
     let stage_waits = |record: &Record| STAGES.map(|stage| record.stage_waits_s.get(stage).copied()).to_vec();
     let tables = vec![
+        table("time-sensitive runs", &["due", "lost", "by a deadline", "quiet", "inside"], &lost_cells),
         table("plain Pods", &["Pods", "node p50 s", "node p99 s", "node max s"], &plain_pod_cells),
-        table("the quiet namespace", &OF_RUNS, &|record| run_cells(&record.quiet)),
-        table("namespaces with one run", &OF_RUNS, &|record| run_cells(&record.singles)),
-        table("CronJobs of the built-in", &OF_RUNS, &|record| run_cells(&record.others)),
-        table("the burst", &OF_RUNS, &|record| run_cells(&record.burst)),
+        table("the quiet namespace", &OF_RUNS, &|record| run_cells(&record.quiet, 0)),
+        table("frequent CronJobs inside the burst", &OF_RUNS, &|record| run_cells(&record.inside, 0)),
+        table("runs with a deadline", &OF_RUNS, &|record| run_cells(&record.with_deadline, record.past_deadline)),
+        table("namespaces with one run", &OF_RUNS, &|record| run_cells(&record.singles, 0)),
+        table("CronJobs of the built-in", &OF_RUNS, &|record| run_cells(&record.others, 0)),
+        table("the burst", &OF_RUNS, &|record| run_cells(&record.burst, record.past_deadline)),
         table("the receiver", &["alarms", "alert s"], &|record| vec![Some(record.alarms as f64), record.alert_s]),
         table("mean wait of a request, s", &STAGES, &stage_waits),
     ];
@@ -70,9 +73,10 @@ fn rows_of(name: &str, columns: usize, runs: &[Cells]) -> Vec<(String, Cells)> {
 
 fn headline(records: &[Record]) -> String {
     let Some(first) = records.first() else { return "no run".to_owned() };
+    let cronjobs = first.burst.len() + first.past_deadline;
     match first.namespaces {
-        None | Some(1) => format!("{} CronJobs due at once in one namespace", first.burst.len()),
-        Some(namespaces) => format!("{} CronJobs due at once in {namespaces} namespaces", first.burst.len()),
+        None | Some(1) => format!("{cronjobs} CronJobs due at once in one namespace"),
+        Some(namespaces) => format!("{cronjobs} CronJobs due at once in {namespaces} namespaces"),
     }
 }
 
@@ -81,12 +85,24 @@ fn plain_pod_cells(record: &Record) -> Cells {
     [vec![Some(record.plain_pods.len() as f64)], quantiles(node_s, &[0.5, 0.99, 1.0])].concat()
 }
 
-/// In the order of [`OF_RUNS`].
-fn run_cells(waits: &[Wait]) -> Cells {
-    let lost = waits.iter().filter(|wait| wait.is_skipped).count();
+/// The runs with a deadline and those of our frequent CronJobs: how many were due, how many of them were lost, and where.
+fn lost_cells(record: &Record) -> Cells {
+    let due = record.with_deadline.len() + record.past_deadline + record.quiet.len() + record.inside.len();
+    let lost = [record.past_deadline, skipped(&record.quiet), skipped(&record.inside)];
+    [due, lost.iter().sum()].into_iter().chain(lost).map(|runs| Some(runs as f64)).collect()
+}
+
+/// The runs without a Job, whether they were superseded or skipped under `Forbid`.
+fn skipped(waits: &[Wait]) -> usize {
+    waits.iter().filter(|wait| wait.is_skipped).count()
+}
+
+/// In the order of [`OF_RUNS`]. The runs that are `past_deadline` have no wait.
+fn run_cells(waits: &[Wait], past_deadline: usize) -> Cells {
+    let (runs, lost) = (waits.len() + past_deadline, skipped(waits) + past_deadline);
     let counted_s = waits.iter().filter_map(|wait| Some(wait.job_end_s? - wait.pod_end_s?));
     [
-        vec![Some(waits.len() as f64), Some(lost as f64)],
+        vec![Some(runs as f64), Some(lost as f64)],
         quantiles(waits.iter().map(|wait| wait.job_s), &[0.99]),
         quantiles(waits.iter().map(|wait| wait.node_s), &[0.5, 0.99, 1.0]),
         quantiles(waits.iter().filter_map(|wait| wait.job_end_s), &[0.99]),
