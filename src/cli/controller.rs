@@ -35,7 +35,8 @@ pub struct ControllerArgs {
 
     /// Number of CronJobs that each controller reconciles concurrently; 1 to 4096.
     ///
-    /// Reconciles that only have results left to record do not count.
+    /// Reconciles that only have results left to record do not count. With 96 or more, nor do most runs that
+    /// can wait for their create.
     #[arg(long, value_name = "N", default_value = "256", value_parser = parse_syncs, visible_alias = "worker-threads-for-cronjob")]
     pub concurrent_cron_job_syncs: usize,
 
