@@ -1,9 +1,9 @@
 //! One *outbreak*: the CronJobs whose problems are alike, and when Slack hears more about them.
 //!
 //! The news of a member waits until it is *released*. In a small outbreak that happens at once. A large one has one
-//! clock, its last post. Only its first few causes and its first end do not wait for that.
+//! clock, its last post. Only its first few causes, its first end and the news that it has doubled do not wait for that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -74,6 +74,8 @@ pub(super) struct Member {
     /// The IDs of its latest notifications that belong to the outbreak.
     pub(super) ids: Vec<Arc<str>>,
     pub(super) notified: Instant,
+    /// The number of the all-clear that has covered its present condition.
+    pub(super) all_clear: Option<u64>,
 }
 
 impl Member {
@@ -83,6 +85,11 @@ impl Member {
 
     pub(super) fn is_waiting(&self) -> bool {
         matches!(self.turn, Turn::Waiting(_))
+    }
+
+    /// Whether an entry counts it. After its all-clear it is past, unless that is among those `being_sent`.
+    pub(super) fn is_counted_with(&self, being_sent: &BTreeSet<u64>) -> bool {
+        self.condition == Condition::Broken || self.all_clear.is_none_or(|all_clear| being_sent.contains(&all_clear))
     }
 
     /// Whether `problem` only repeats what has been released.
@@ -98,6 +105,7 @@ impl Member {
 
     fn update(&mut self, condition: Condition, notification: &Notification, now: Instant) {
         (self.condition, self.notified, self.has_lapse) = (condition, now, notification.lapse.is_some());
+        self.all_clear = None;
         if self.ids.len() == MAX_IDS {
             self.ids.remove(0);
         }
@@ -112,11 +120,24 @@ pub(super) struct Outbreak {
     told: Vec<Arc<CauseKey>>,
     has_told_end: bool,
     last_post: Option<Instant>,
+    /// The highest [`Self::size`] at a post. It starts again at the first end only, or flapping would skip every wait.
+    largest_posted: usize,
+    all_clears: u64,
 }
 
 impl Outbreak {
     pub(super) fn new(is_lapse: bool) -> Self {
-        Self { members: BTreeMap::new(), is_lapse, told: Vec::new(), has_told_end: false, last_post: None }
+        let (members, told) = Default::default();
+        Self { members, is_lapse, told, has_told_end: false, last_post: None, largest_posted: 0, all_clears: 0 }
+    }
+
+    /// How many members have not ended.
+    fn size(&self) -> usize {
+        self.members.values().filter(|member| !member.condition.has_ended()).count()
+    }
+
+    fn has_doubled(&self) -> bool {
+        self.size() >= LARGE_FROM.max(2 * self.largest_posted)
     }
 
     pub(super) fn is_large(&self) -> bool {
@@ -165,6 +186,7 @@ impl Outbreak {
             turn: Turn::Waiting(if is_reminder { REMINDERS_AFTER } else { NEWS_AFTER }),
             ids,
             notified: now,
+            all_clear: None,
         };
         member.update(condition, problem, now);
         self.members.insert(id, member);
@@ -189,8 +211,9 @@ impl Outbreak {
     pub(super) fn due(&self, waiting: &[MemberId], now: Instant) -> Instant {
         let waiting = waiting.iter().filter_map(|id| self.members.get(id));
         let is_first_end = !self.has_told_end && self.is_over();
+        let has_doubled = self.has_doubled();
         let due_for = |member: &Member| {
-            let skips_wait = self.is_prompt(member) || is_first_end && member.condition.has_ended();
+            let skips_wait = has_doubled || self.is_prompt(member) || is_first_end && member.condition.has_ended();
             match member.turn {
                 Turn::Waiting(wait) if !skips_wait => self.after_last_post(wait, now),
                 _ => now,
@@ -206,7 +229,15 @@ impl Outbreak {
 
     /// Releases the news of the `waiting` members.
     pub(super) fn release(&mut self, waiting: &[MemberId], now: Instant) {
-        let is_end = self.is_large() && self.is_over();
+        if waiting.is_empty() {
+            return;
+        }
+        let has_ended = |id| self.members.get(id).is_some_and(|member: &Member| member.condition.has_ended());
+        if self.is_over() && waiting.iter().any(has_ended) {
+            self.on_all_clear();
+        }
+        self.largest_posted = self.largest_posted.max(self.size());
+        self.last_post = Some(now);
         for id in waiting {
             let is_prompt = self.members.get(id).is_some_and(|member| self.is_prompt(member));
             let Some(member) = self.members.get_mut(id) else { continue };
@@ -214,8 +245,16 @@ impl Outbreak {
             if is_prompt {
                 self.told.push(member.cause.clone());
             }
-            self.has_told_end |= is_end && member.condition.has_ended();
-            self.last_post = Some(now);
+        }
+    }
+
+    fn on_all_clear(&mut self) {
+        self.all_clears += 1;
+        for member in self.members.values_mut().filter(|member| member.condition != Condition::Untracked) {
+            member.all_clear.get_or_insert(self.all_clears);
+        }
+        if self.is_large() && !self.has_told_end {
+            (self.has_told_end, self.largest_posted) = (true, 0);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Writes the entry about several CronJobs of an outbreak. None of them is shown under the output of another cause.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -25,7 +25,7 @@ const MAX_COMMANDS_BYTES: usize = 600;
 
 /// The state of one or more causes at an update of their outbreak.
 pub(super) struct Report {
-    /// All that have had one of those causes, sorted.
+    /// All that have had one of those causes and that no earlier all-clear has covered, sorted.
     pub(super) members: Vec<Member>,
     /// Those that the update is about, in the order of their notifications.
     pub(super) news: Vec<Member>,
@@ -58,9 +58,11 @@ impl Report {
         let has_several_causes = news.iter().any(|member| !member.has_cause(&news[0].cause));
         let is_covered =
             |member: &&Member| has_several_causes || news.first().is_some_and(|it| member.has_cause(&it.cause));
+        let all_clears = BTreeSet::from_iter(news.iter().filter_map(|member| member.all_clear));
         let is_new = news.iter().any(|member| member.turn == Turn::First);
+        let members = outbreak.members.values().filter(is_covered).filter(|member| member.is_counted_with(&all_clears));
         Self {
-            members: outbreak.members.values().filter(is_covered).cloned().collect(),
+            members: members.cloned().collect(),
             news,
             has_several_causes,
             is_new,

@@ -8,6 +8,7 @@ mod configuration;
 mod formats;
 mod loopback;
 mod outbreak_bounds;
+mod outbreak_growth;
 mod outbreaks;
 mod outdated;
 mod queues;

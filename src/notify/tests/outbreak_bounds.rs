@@ -45,15 +45,16 @@ struct Member {
     changes_s: Vec<u64>,
 }
 
-/// The first five fail at once, which makes the outbreak large.
+/// The first five fail within seconds or minutes, so that most outbreaks become large.
 fn members() -> impl Strategy<Value = Vec<Member>> {
     let hosts = prop_oneof![1..4_usize, 4..40_usize];
-    (hosts, 1..2 * HOUR_S, prop_oneof![Just(0.5), Just(0.999)]).prop_flat_map(|(hosts, length_s, recovering)| {
+    let (onset_s, recovering) = (prop_oneof![1..5_u64, 5..300_u64], prop_oneof![Just(0.5), Just(0.999)]);
+    (hosts, onset_s, 1..2 * HOUR_S, recovering).prop_flat_map(|(hosts, onset_s, length_s, recovering)| {
         let member = (0..hosts, 0..length_s, weighted(recovering, vec(20..900_u64, 1..4)));
-        vec(member, 5..120).prop_map(|drawn| {
+        vec(member, 5..120).prop_map(move |drawn| {
             let mut members = Vec::new();
             for (host, first_s, gaps_s) in drawn {
-                let mut changes_s = vec![if members.len() < 5 { 0 } else { first_s }];
+                let mut changes_s = vec![if members.len() < 5 { first_s % onset_s } else { first_s }];
                 for gap_s in gaps_s.unwrap_or_default() {
                     changes_s.push(changes_s.last().unwrap() + gap_s);
                 }
@@ -62,6 +63,24 @@ fn members() -> impl Strategy<Value = Vec<Member>> {
             members
         })
     })
+}
+
+/// How many members are broken after each change.
+fn broken_over_time(members: &[Member]) -> Vec<(u64, usize)> {
+    let is_broken = |member: &&Member, at_s: u64| member.changes_s.iter().filter(|it| **it <= at_s).count() % 2 == 1;
+    let mut times_s = Vec::from_iter(members.iter().flat_map(|member| &member.changes_s).copied());
+    times_s.sort_unstable();
+    times_s.into_iter().map(|at_s| (at_s, members.iter().filter(|member| is_broken(member, at_s)).count())).collect()
+}
+
+/// How often the outbreak doubles from five on. That count starts again once, when no member is broken.
+fn doublings(broken: &[(u64, usize)]) -> usize {
+    let end = broken.iter().position(|(_, count)| *count == 0).unwrap_or(broken.len());
+    let doublings_in = |period: &[(u64, usize)]| {
+        let most = period.iter().map(|(_, count)| *count).max().unwrap_or(0);
+        (0..).take_while(|doubling| 5 << doubling <= most).count()
+    };
+    doublings_in(&broken[..end]) + doublings_in(&broken[end..])
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,7 +141,7 @@ proptest! {
 
     #[test]
     #[ignore = "slow"]
-    fn news_arrives_within_330_seconds_in_at_most_18_posts_an_hour_and_reminders_in_25_a_day(members in members()) {
+    fn news_arrives_within_330_seconds_in_18_posts_an_hour_plus_the_doublings_and_reminders_in_25_a_day(members in members()) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let times_s = runtime.block_on(play(&members));
         let count = |from_s: u64, hours: u64| {
@@ -131,8 +150,12 @@ proptest! {
         let last_news_s = members.iter().flat_map(|member| &member.changes_s).max().unwrap() + NEWS_WITHIN_S;
         // Recovered members are forgotten after a day.
         let stays_large = members.iter().filter(|member| member.changes_s.len() % 2 == 1).count() >= 5;
-        for at_s in &times_s {
-            prop_assert!(count(*at_s, 1) <= 18, "{times_s:?}");
+        // Fewer than five are not paced.
+        let broken = broken_over_time(&members);
+        let Some(large) = broken.iter().position(|(_, count)| *count >= 5) else { return Ok(()) };
+        let (large_s, most_posts) = (broken[large].0, 18 + doublings(&broken[large..]));
+        for at_s in times_s.iter().filter(|at_s| **at_s >= large_s) {
+            prop_assert!(count(*at_s, 1) <= most_posts, "{times_s:?}");
             if stays_large && *at_s > last_news_s { prop_assert!(count(*at_s, 24) <= 25, "{times_s:?}"); }
         }
     }

@@ -145,7 +145,7 @@ async fn the_end_is_told_at_once_but_a_relapse_and_its_end_wait_within_the_hour(
     assert_eq!(Vec::from_iter(posts.iter().map(|(minute, _)| *minute)), [0, 5, 6, 11, 16, 77]);
     assert!(posts[1].1.contains("Run them again: `kubectl cron trigger --failed -n team-0 sync-5`"), "{posts:#?}");
     assert!(posts[2].1.starts_with("*5 CronJobs recovered*, 1 deleted without recovering\n"), "{posts:#?}");
-    assert!(posts[3].1.starts_with("*1 CronJob failed*"), "{posts:#?}");
+    assert!(posts[3].1.starts_with("CronJob `team-0/sync-0` *failed*"), "{posts:#?}");
     assert!(posts[5].1.starts_with("CronJob `team-0/sync-0` *failed*"), "{posts:#?}");
 }
 
