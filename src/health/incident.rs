@@ -68,7 +68,8 @@ pub(crate) fn advance(
     if let Some(ended) = ended_problem.or(ended_behind) {
         change.announce_recovery(&mut incident, &ended, assessment, route);
     }
-    change.unsent.retain(|announcement| has_receiver(announcement, route));
+    let unsent = change.unsent.clone();
+    change.unsent.retain(|announcement| has_receiver(announcement, route) && !announcement.is_replaced(&unsent, route));
     IncidentChange { incident, ..change }
 }
 
@@ -396,9 +397,7 @@ impl IncidentChange {
         if to.is_empty() {
             return;
         }
-        let is_replaced =
-            |queued: &Announcement| queued.kind == replaces && queued.run.is_same(&change.run) && queued.to.is_none();
-        if let Some(index) = self.unsent.iter().position(is_replaced) {
+        if let Some(index) = self.unsent.iter().position(|queued| queued.is_for_each_run(replaces, &change.run)) {
             self.unsent.remove(index);
             let per_run_receivers = route.of(replaces, None).map(|recipient| recipient.name.clone());
             let others: Vec<_> = per_run_receivers.filter(|name| !to.contains(name)).collect();

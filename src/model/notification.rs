@@ -175,6 +175,21 @@ impl Announcement {
             && self.is_follow_up == other.is_follow_up
     }
 
+    /// Whether it goes to the receivers that get `kind` for each run, and is about `run`.
+    pub(crate) fn is_for_each_run(&self, kind: NotificationKind, run: &RunKey) -> bool {
+        self.kind == kind && self.run.is_same(run) && self.to.is_none()
+    }
+
+    /// Whether a change of the incident among `unsent` has replaced it for all its receivers. Both are unsent if a write
+    /// from before that change was abandoned, and applied after all.
+    pub(crate) fn is_replaced(&self, unsent: &[Self], route: &NotificationRoute) -> bool {
+        unsent.iter().any(|change| {
+            let Some(to) = &change.to else { return false };
+            self.is_for_each_run(change.kind, &change.run)
+                && route.of(self.kind, None).all(|recipient| to.contains(&recipient.name))
+        })
+    }
+
     pub(crate) fn add_settled(&mut self, receivers: &[Arc<str>]) {
         for receiver in receivers {
             if !self.settled.contains(receiver) {

@@ -103,9 +103,12 @@ impl Shared {
                 shared.monitor_io.enqueue(&key);
             }
         });
-        let unsettled =
-            announcements(handle).iter().filter(|announcement| !notifier.is_settled(&announcement.key(&base.uid)));
-        let notifications: Vec<_> = unsettled.map(|announcement| Arc::new(content(announcement))).collect();
+        let unsent = announcements(handle);
+        let is_due = |announcement: &&Announcement| {
+            !notifier.is_settled(&announcement.key(&base.uid)) && !announcement.is_replaced(unsent, &route)
+        };
+        let notifications: Vec<_> =
+            unsent.iter().filter(is_due).map(|announcement| Arc::new(content(announcement))).collect();
         if notifier.submit(&route, &notifications, enqueue.clone()) {
             enqueue();
         }

@@ -1,5 +1,7 @@
 //! Each receiver gets a notification once, whatever happens to the others.
 
+use cronjob_controller::sandbox::faults::Action;
+
 use super::*;
 use crate::controller::apis::HISTORY;
 
@@ -30,6 +32,28 @@ async fn a_restart_repeats_nothing_while_one_receiver_is_down() {
         assert_eq!(api.history(&scene.world)["unsent"], Value::Null);
         scene.end().await;
     }
+}
+
+/// The write that records the miss is abandoned once the miss is confirmed. The watch shows that it was applied only
+/// after the incident has been opened.
+#[tokio::test(start_paused = true)]
+async fn a_missed_run_is_announced_once_although_a_slow_write_is_applied_after_all() {
+    let cronjob = BATCH.cronjob(DAILY, "5s", json!({"startingDeadlineSeconds": 20}));
+    let mut scene = Scene::idle(Mode::Adopted, BATCH, cronjob).await;
+    for (action, verb) in [
+        (Action::Delay(Duration::from_millis(500)), Verb::Patch),
+        (Action::DelayAnswer(Duration::from_secs(2)), Verb::Patch),
+        (Action::LagWatch(Duration::from_secs(2)), Verb::Watch),
+    ] {
+        scene.world.sandbox.faults().install(Fault::new(action).on(verb).resource("batch", "cronjobs"));
+    }
+    scene.until("08:00:30").await;
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:05:00").await;
+    assert_eq!(scene.events(), ["08:00 missed"]);
+    assert_eq!((scene.chat().len(), scene.pings()), (1, vec!["down"]));
+    assert_eq!(BATCH.history(&scene.world)["unsent"], Value::Null);
+    scene.end().await;
 }
 
 #[tokio::test(start_paused = true)]
