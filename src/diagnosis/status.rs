@@ -241,15 +241,15 @@ impl<'a> PodView<'a> {
         } else {
             (&*status.reason, &*status.message)
         };
+        let by_kubelet =
+            || Diagnosis { detail: text::eviction_detail(message), ..with_message(FailureKind::Evicted, message) };
         let diagnosis = match reason {
             "Preempting" | "PreemptionByScheduler" => with_message(FailureKind::Preempted, message),
-            "Evicted" if text::is_about_own_storage(message) => {
-                Diagnosis { detail: Some(CauseDetail::StorageLimit), ..with_message(FailureKind::Evicted, message) }
-            }
-            "Evicted" | "EvictionByEvictionAPI" | "DeletionByTaintManager" | "DeletionByDeviceTaintManager" => {
+            "Evicted" => by_kubelet(),
+            BY_KUBELET if message.starts_with("The node was low on") => by_kubelet(),
+            "EvictionByEvictionAPI" | "DeletionByTaintManager" | "DeletionByDeviceTaintManager" => {
                 with_message(FailureKind::Evicted, message)
             }
-            BY_KUBELET if message.starts_with("The node was low on") => with_message(FailureKind::Evicted, message),
             "DeadlineExceeded" => {
                 Diagnosis { container: self.killed_container(), ..with_message(FailureKind::Deadline, message) }
             }

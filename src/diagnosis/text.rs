@@ -63,10 +63,22 @@ pub(super) fn missing_object(message: &str) -> Option<Diagnosis> {
     missing(kind, name)
 }
 
-/// Whether the kubelet evicted a Pod for one of the Pod's own limits, and not for a shortage on the node.
-pub(super) fn is_about_own_storage(message: &str) -> bool {
-    ["Usage of EmptyDir volume", "Pod ephemeral local storage usage"].iter().any(|start| message.starts_with(start))
-        || message.contains("exceeded its local ephemeral storage limit")
+/// Recognizes the evictions by the kubelet that need their own advice: for one of the Pod's own limits, or for a
+/// shortage on the node.
+pub(super) fn eviction_detail(message: &str) -> Option<CauseDetail> {
+    let is_own_limit = ["Usage of EmptyDir volume", "Pod ephemeral local storage usage"]
+        .iter()
+        .any(|start| message.starts_with(start))
+        || message.contains("exceeded its local ephemeral storage limit");
+    if is_own_limit {
+        Some(CauseDetail::StorageLimit)
+    } else if message.starts_with("The node was low on resource: memory") {
+        Some(CauseDetail::NodeMemory)
+    } else if message.starts_with("The node was low on resource: ephemeral-storage") {
+        Some(CauseDetail::NodeStorage)
+    } else {
+        None
+    }
 }
 
 /// Recognizes the scheduler messages that need their own advice.

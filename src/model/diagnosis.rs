@@ -46,6 +46,10 @@ named! {
     CauseDetail {
         /// The Pod was evicted for exceeding its own ephemeral storage limit, or the size limit of an emptyDir volume.
         StorageLimit "StorageLimit",
+        /// The Pod was evicted because its node was low on memory.
+        NodeMemory "NodeMemory",
+        /// The Pod was evicted because its node was low on ephemeral storage.
+        NodeStorage "NodeStorage",
         /// The Pod failed with the condition `DisruptionTarget`.
         Disruption "Disruption",
         /// The OOM-killed container has no memory limit of its own, but the Pod has one.
@@ -178,8 +182,12 @@ impl Diagnosis {
 
     /// Whether the Pod has the condition `DisruptionTarget`.
     pub(crate) fn is_disruption(&self) -> bool {
-        let is_usual = matches!(self.kind, FailureKind::Evicted | FailureKind::Preempted);
-        self.detail.map_or(is_usual, |detail| detail == CauseDetail::Disruption)
+        match self.detail {
+            Some(detail) => {
+                matches!(detail, CauseDetail::Disruption | CauseDetail::NodeMemory | CauseDetail::NodeStorage)
+            }
+            None => matches!(self.kind, FailureKind::Evicted | FailureKind::Preempted),
+        }
     }
 
     /// Whether this failure is reported even if the Job succeeds afterwards, because it may have left work undone.

@@ -3,7 +3,7 @@
 use crate::model::{CauseDetail, Diagnosis, FailureKind, Flavor};
 
 pub(super) fn of(cause: &Diagnosis, flavor: Flavor) -> Option<String> {
-    use CauseDetail::{Disruption, Gang, NotAdmitted, PodMemoryLimit, PostStartHook, StorageLimit, UnboundClaim};
+    use CauseDetail::*;
     use FailureKind::*;
     let for_api = |kubernetes, volcano| if flavor == Flavor::Volcano { volcano } else { kubernetes };
     let object = cause.object.as_deref();
@@ -18,6 +18,12 @@ pub(super) fn of(cause: &Diagnosis, flavor: Flavor) -> Option<String> {
         }
         (Evicted, Some(StorageLimit)) => {
             "Raise the ephemeral-storage limit or the emptyDir's sizeLimit that the message names, or write less."
+        }
+        (Evicted, Some(NodeMemory)) => {
+            "Request the memory that the Pod needs. A node that runs low first evicts the Pods that exceed their request."
+        }
+        (Evicted, Some(NodeStorage)) => {
+            "Request the ephemeral-storage that the Pod needs, or write its files to a PersistentVolume."
         }
         (Evicted | Preempted, _) | (PodFailed, Some(Disruption)) => for_api(
             "To retry after a disruption, raise backoffLimit or ignore DisruptionTarget in a podFailurePolicy.",

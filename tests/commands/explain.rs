@@ -170,6 +170,22 @@ async fn an_adopted_cronjob_has_no_next_run_while_the_leader_only_observes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_pod_that_has_filled_its_node_is_not_advised_to_retry() {
+    for (resource, advice) in [("memory", "Request the memory"), ("ephemeral-storage", "to a PersistentVolume")] {
+        let cluster = Cluster::start().await;
+        let cronjob = task(&cluster, json!({})).await;
+        let failed = json!({"type": "Failed", "reason": "BackoffLimitExceeded"});
+        let job = cluster.add_job(&cronjob, cluster.due, failed, 3).await;
+        let mut evicted = status("Failed", ended(0, "Completed"), ended(137, "Error"));
+        evicted["reason"] = "Evicted".into();
+        evicted["message"] = format!("The node was low on resource: {resource}. Container work was using 17Gi").into();
+        cluster.put_pod(&job, "a", evicted).await;
+        let output = explain(&cluster);
+        assert!(output.contains(advice) && !output.contains("backoffLimit"), "{output}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn trigger_failed_says_why_it_leaves_out_a_named_cronjob() {
     let cluster = Cluster::start().await;
     cluster.add("shop", "task", json!({"status": {"lastSuccessfulTime": cluster.due}})).await;

@@ -171,7 +171,7 @@ fn a_successful_job_reports_the_oom_kill_or_disruption_that_it_survived() {
 
 #[test]
 fn what_the_node_did_is_not_blamed_on_the_container() {
-    use CauseDetail::{Disruption, PodMemoryLimit, StorageLimit};
+    use CauseDetail::{Disruption, NodeMemory, NodeStorage, PodMemoryLimit, StorageLimit};
     use FailureKind::{Evicted, OomKilled, PodFailed};
     let killed = || pod("Failed", ended(137, "Error", 5));
     let evicted =
@@ -188,7 +188,13 @@ fn what_the_node_did_is_not_blamed_on_the_container() {
             Some(StorageLimit),
         ),
         (evicted("Container main exceeded its local ephemeral storage limit \"1Mi\". "), Evicted, Some(StorageLimit)),
-        (evicted("The node was low on resource: ephemeral-storage. "), Evicted, None),
+        (evicted("The node was low on resource: ephemeral-storage. "), Evicted, Some(NodeStorage)),
+        (
+            disrupted(killed(), "TerminationByKubelet", "The node was low on resource: memory. "),
+            Evicted,
+            Some(NodeMemory),
+        ),
+        (evicted("The node was low on resource: pids. "), Evicted, None),
         (disrupted(killed(), "TerminationByKubelet", "imminent node shutdown"), PodFailed, Some(Disruption)),
         (disrupted(killed(), "DeletionByPodGC", "node no longer exists"), PodFailed, Some(Disruption)),
         (disrupted(killed(), "DeletionByDeviceTaintManager", "taint"), Evicted, None),
