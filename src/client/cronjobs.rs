@@ -15,7 +15,8 @@ const CONFLICT_RETRIES: usize = 8;
 /// Why a command reads CronJobs. It determines how missing permissions and unmatched names are handled.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// A 403 for some of the APIs or namespaces is only a warning. Each name must match exactly one CronJob.
+    /// A 403 for some of the APIs or namespaces is only a warning. Each of [`Selection::Names`] must match exactly one
+    /// CronJob.
     Query,
     /// For `adopt`, `release` and `doctor`, which must not overlook a CronJob, so any failed request is an error. A
     /// name selects all of its matches. A name without a match is reported, and does not stop the others.
@@ -35,11 +36,12 @@ impl CommandScope {
         let (requests, labels) = match selection {
             Selection::All => (vec![(&*flavors, None)], ""),
             Selection::Labels(labels) => (vec![(&*flavors, None)], &**labels),
-            Selection::Names(names) => {
+            Selection::Names(names) | Selection::EarlierNames(names) => {
                 (names.iter().map(|name| parse_reference(&flavors, name)).collect::<Result<_, _>>()?, "")
             }
         };
         let is_query = purpose == Purpose::Query;
+        let needs_all_names = is_query && !matches!(selection, Selection::EarlierNames(_));
         let decode = if is_query { CronJobRecord::decode } else { CronJobRecord::decode_whole };
         let mut cronjobs = Vec::new();
         for (flavors, name) in requests {
@@ -56,7 +58,7 @@ impl CommandScope {
                 }
             }
             match (name, &found[..]) {
-                (Some(name), []) if is_query => bail!("CronJob {name:?} not found in {self}"),
+                (Some(name), []) if needs_all_names => bail!("CronJob {name:?} not found in {self}"),
                 (Some(name), []) => report.error(format!("CronJob {name:?} not found in {self}")),
                 (Some(name), [one, other, ..]) if is_query => {
                     bail!("{name:?} matches both {one} and {other}; choose with -n or --api")
@@ -119,6 +121,11 @@ fn parse_reference<'a>(served: &'a [Flavor], reference: &'a str) -> anyhow::Resu
 }
 
 impl CronJobRecord {
+    /// The argument `TYPE/NAME` that selects this CronJob in its namespace.
+    pub(crate) fn reference(&self) -> String {
+        format!("cronjob.{}/{}", wire(self.flavor).group, self.key.name)
+    }
+
     pub(crate) async fn refresh(&mut self, client: &Client) -> anyhow::Result<()> {
         self.replace(&client.get(&self.path()).await?)
     }

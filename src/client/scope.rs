@@ -22,6 +22,8 @@ pub(crate) struct CommandScope {
 pub(crate) enum Selection {
     All,
     Names(Vec<String>),
+    /// Names from an earlier report. One that has been deleted since is an error that does not stop the others.
+    EarlierNames(Vec<String>),
     /// A label selector.
     Labels(String),
 }

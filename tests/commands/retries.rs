@@ -1,8 +1,9 @@
 //! `logs` and `trigger --wait`, while the test plays the kubelet and the Job controller.
 
-use std::io::{BufRead, BufReader, Lines, Read};
+use std::io::{BufRead, BufReader, Lines, Read, Write};
 use std::process::{ChildStderr, ChildStdout, Command, Stdio};
 
+use chrono::TimeDelta;
 use cronjob_controller::sandbox::resources;
 use http::Method;
 use serde_json::{Value, json};
@@ -26,10 +27,14 @@ struct Running {
 
 impl Running {
     fn start(cluster: &Cluster, line: &str) -> Self {
+        Self::spawn(&mut command(cluster, line))
+    }
+
+    fn spawn(command: &mut Command) -> Self {
         fn lines<R: Read>(pipe: Option<R>) -> Lines<BufReader<R>> {
             BufReader::new(pipe.unwrap()).lines()
         }
-        let mut process = KillOnDrop::spawn(command(cluster, line).stdout(Stdio::piped()).stderr(Stdio::piped()));
+        let mut process = KillOnDrop::spawn(command.stdout(Stdio::piped()).stderr(Stdio::piped()));
         Self { stdout: lines(process.0.stdout.take()), stderr: lines(process.0.stderr.take()), process }
     }
 
@@ -72,6 +77,27 @@ fn restarted(count: i32, state: Value) -> Value {
     status["containerStatuses"][0]["restartCount"] = count.into();
     status["containerStatuses"][0]["lastState"] = ended(1, "Error");
     status
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_that_is_deleted_before_or_after_the_question_does_not_stop_the_rerun_of_the_others() {
+    let cluster = Cluster::start().await;
+    for name in ["kept", "later"] {
+        let metadata = json!({"creationTimestamp": cluster.due - TimeDelta::hours(1)});
+        let patch = json!({"metadata": metadata, "status": {"lastScheduleTime": cluster.due}});
+        let cronjob = cluster.add("shop", name, patch).await;
+        cluster.add_job(&cronjob, cluster.due, json!({"type": "Failed", "reason": "BackoffLimitExceeded"}), 3).await;
+    }
+    let mut command = command(&cluster, "trigger --failed --direct earlier kept later");
+    let mut trigger = Running::spawn(command.stdin(Stdio::piped()));
+    assert_shows(&trigger.note_with("not found"), &["\"earlier\""]);
+    while !trigger.line().contains("shop/later") {}
+    cluster.send(Method::DELETE, "/apis/batch/v1/namespaces/shop/cronjobs/later", json!({})).await;
+    writeln!(trigger.process.0.stdin.take().unwrap(), "y").unwrap();
+    assert_shows(&trigger.note_with("not found"), &["\"later\""]);
+    let (code, rest) = trigger.end();
+    let created = Vec::from_iter(rest.iter().filter(|line| line.ends_with(" created")));
+    assert!(code == Some(1) && matches!(created[..], [job] if job.starts_with("job.batch/kept-")), "{code:?} {rest:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -51,8 +51,10 @@ impl Choice {
     async fn unchanged(&self, session: &mut Session, agreed: &[Candidate]) -> anyhow::Result<Vec<Candidate>> {
         session.update_time().await?;
         let identity = |it: &Candidate| (it.snapshot.cronjob.uid.clone(), self.like.is_some().then_some(it.run.at));
+        // A name that was missing before the question has been reported already.
+        let names = Selection::EarlierNames(agreed.iter().map(|it| it.snapshot.cronjob.reference()).collect());
+        let (mut current, _) = self.read(session, if self.has_names() { &names } else { &self.selection }).await?;
         let agreed = BTreeSet::from_iter(agreed.iter().map(identity));
-        let (mut current, _) = self.read(session).await?;
         current.retain(|candidate| candidate.run.hindrance.is_none() && agreed.contains(&identity(candidate)));
         if current.len() < agreed.len() {
             terminal::note(format!("Leaving out {} that changed meanwhile.", count(agreed.len() - current.len())));
@@ -60,9 +62,17 @@ impl Choice {
         Ok(current)
     }
 
-    /// The selected CronJobs that have an unrepaired run, and those that have none.
-    async fn read(&self, session: &Session) -> anyhow::Result<(Vec<Candidate>, Vec<CronJobSnapshot>)> {
-        let (snapshots, as_of) = (session.snapshots(&self.selection).await?, session.as_of);
+    fn has_names(&self) -> bool {
+        matches!(self.selection, Selection::EarlierNames(_))
+    }
+
+    /// The CronJobs of `selection` that have an unrepaired run, and those that have none.
+    async fn read(
+        &self,
+        session: &Session,
+        selection: &Selection,
+    ) -> anyhow::Result<(Vec<Candidate>, Vec<CronJobSnapshot>)> {
+        let (snapshots, as_of) = (session.snapshots(selection).await?, session.as_of);
         let evidence = Evidence::read_many(&session.client, &snapshots, as_of).await;
         let (mut candidates, mut others) = (Vec::new(), Vec::new());
         for snapshot in snapshots {
@@ -77,8 +87,8 @@ impl Choice {
 
     /// Prints a line for each CronJob that is left out and for each that is chosen, and returns the latter.
     async fn list(&self, session: &Session) -> anyhow::Result<Vec<Candidate>> {
-        let (mut candidates, others) = self.read(session).await?;
-        if matches!(self.selection, Selection::Names(_)) {
+        let (mut candidates, others) = self.read(session, &self.selection).await?;
+        if self.has_names() {
             others.iter().for_each(|snapshot| leave_out(session, snapshot, "it has no failed or missed run to repeat"));
         }
         if self.like.is_some() {
@@ -131,7 +141,7 @@ impl Choice {
                     snapshot,
                     &format!("its failure cannot be compared without an error line of that run; see `{explain}`"),
                 );
-            } else if !is_same && matches!(self.selection, Selection::Names(_)) {
+            } else if !is_same && self.has_names() {
                 leave_out(session, snapshot, "it has another cause");
             }
             is_same

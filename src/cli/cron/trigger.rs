@@ -71,8 +71,13 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
     ensure!(failed || since.is_none(), "--since needs --failed");
     ensure!(failed || like.is_none(), "--like needs --failed");
     ensure!(failed || !read_logs.is_on(false), "--read-logs needs --failed; --logs streams the log of the new run");
-    let selection =
-        if names.is_empty() { selector.map_or(Selection::All, Selection::Labels) } else { Selection::Names(names) };
+    let selection = if names.is_empty() {
+        selector.map_or(Selection::All, Selection::Labels)
+    } else if failed {
+        Selection::EarlierNames(names)
+    } else {
+        Selection::Names(names)
+    };
     let mut session = change.connect().await?;
     let snapshots = if failed {
         Choice { selection, since, like, reads_logs: read_logs.is_on(true), lease }.confirmed(&mut session, yes).await?
