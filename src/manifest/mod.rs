@@ -34,6 +34,7 @@ pub(crate) use object::ManifestObject;
 pub(crate) use problem::{ManifestProblem, ManifestProblemKind, ManifestSource};
 pub(crate) use search::Search;
 pub(crate) use template::has_placeholder;
+pub(crate) use yaml::fix_of_non_breaking_space;
 
 /// The result of reading manifests.
 #[derive(Debug, Default)]
@@ -110,13 +111,16 @@ impl Manifests {
         for (index, document) in yaml::documents(text, keep).enumerate() {
             match document {
                 Err(error) => self.errors.push(error.problem(path)),
-                Ok(document) if selection == Selection::Discovered && !resembles_object(&document.value) => {}
+                Ok(document) if selection == Selection::Discovered && !resembles_object(&document.value) => {
+                    self.warn_of_embedded(&ManifestObject::new(path, document.value, document.lines));
+                }
                 Ok(document) => {
                     for (line, key) in document.duplicates {
                         self.warnings
                             .push(ManifestSource::line(path, line).problem(ManifestProblemKind::DuplicateKey(key)));
                     }
                     for object in ManifestObject::new(path, document.value, document.lines).into_items() {
+                        self.warn_of_embedded(&object);
                         if object.api_version().is_empty() || object.kind().is_empty() || object.is_list() {
                             self.errors
                                 .push(object.source.problem(ManifestProblemKind::NoObject { document: index + 1 }));
@@ -126,6 +130,12 @@ impl Manifests {
                     }
                 }
             }
+        }
+    }
+
+    fn warn_of_embedded(&mut self, object: &ManifestObject) {
+        if !relevance::is_cronjob(object) && relevance::embeds_cronjob(&object.value) {
+            self.warnings.push(object.source.clone().problem(ManifestProblemKind::Embedded));
         }
     }
 }

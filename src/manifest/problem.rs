@@ -86,6 +86,7 @@ impl ManifestProblemKind {
             Self::NotUtf8 => Some("save the file as UTF-8"),
             Self::HelmTemplates => Some("pipe `helm template` into `-f -` to read them"),
             Self::KustomizePatch => Some("pipe `kubectl kustomize` into `-f -` to apply it"),
+            Self::Embedded => Some("render it first, and pipe the result into `-f -`"),
             _ => None,
         }
     }

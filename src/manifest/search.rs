@@ -11,10 +11,8 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use walkdir::WalkDir;
 
-use super::{
-    Keep, ManifestObject, ManifestProblem, ManifestProblemKind, ManifestSource, files, resembles_object, template,
-    text, yaml,
-};
+use super::relevance::{embeds_cronjob, is_cronjob};
+use super::{Keep, ManifestObject, ManifestProblem, ManifestProblemKind, ManifestSource, files, template, text, yaml};
 use crate::model::ObjectKey;
 use crate::plan::CALENDAR_LABEL;
 
@@ -159,26 +157,6 @@ fn mentions_cronjob(text: &str) -> bool {
         line.contains("jobTemplate")
             || kinds.any(|kind| kind.get(..7).is_some_and(|kind| kind.eq_ignore_ascii_case("CronJob")))
     })
-}
-
-/// Whether `object` is meant to be a CronJob, judging by its kind or by the fields of its spec.
-fn is_cronjob(object: &ManifestObject) -> bool {
-    let group = object.api_version().split('/').next().unwrap_or_default();
-    let is_custom = group.contains('.') && group != "batch.volcano.sh";
-    let has_fields = ["jobTemplate", "schedule"].iter().any(|field| object.value["spec"].get(field).is_some());
-    let has_kind = object.kind().eq_ignore_ascii_case("CronJob");
-    resembles_object(&object.value) && (has_kind || has_fields && !is_custom)
-}
-
-/// Whether a CronJob is nested in `value`, as in an OpenShift Template, an Ansible task or a chart's extra objects.
-fn embeds_cronjob(value: &Value) -> bool {
-    match value {
-        Value::Array(items) => items.iter().any(embeds_cronjob),
-        Value::Object(fields) => {
-            value["kind"] == "CronJob" && value["spec"].is_object() || fields.values().any(embeds_cronjob)
-        }
-        _ => false,
-    }
 }
 
 /// Whether a kustomization has inline or targeted patches for CronJobs.

@@ -153,8 +153,8 @@ fn hint(line: &str) -> Option<&'static str> {
         "put the schedule in quotes"
     } else if line.contains("{{") {
         "render the template first"
-    } else if line.contains('\u{a0}') {
-        "replace the non-breaking space (U+00A0) with a space"
+    } else if let Some(fix) = fix_of_non_breaking_space(line) {
+        fix
     } else if line.contains(['\u{85}', '\u{2028}', '\u{2029}']) {
         "replace the Unicode line separator with a line feed"
     } else if line.starts_with("```") {
@@ -164,6 +164,11 @@ fn hint(line: &str) -> Option<&'static str> {
     } else {
         return None;
     })
+}
+
+/// A line that was copied from a web page may have a character that only looks like a space.
+pub(crate) fn fix_of_non_breaking_space(line: &str) -> Option<&'static str> {
+    line.contains('\u{a0}').then_some("replace the non-breaking space (U+00A0) with a space")
 }
 
 /// Builds JSON values from the parser's events. When a method fails, `line` is the line of the error.

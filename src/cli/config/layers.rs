@@ -15,7 +15,7 @@ use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
 use super::environment::Environment;
 use super::fields::find;
 use super::notifications::Notifications;
-use super::{ConfigIssue, Origin, Setting, read_bytes, read_file};
+use super::{ConfigIssue, Origin, Setting, read_bytes, read_file, with_likely_fixes};
 use crate::cli::run_flags::RunFlags;
 use crate::cli::values::Contradiction;
 use crate::cli::{Args, Command as CliCommand};
@@ -144,6 +144,7 @@ impl Layers {
         self.notifications = notifications;
         self.issues.extend(issues);
         self.add(settings);
+        self.issues = with_likely_fixes(std::mem::take(&mut self.issues), bytes);
     }
 
     /// Adds `settings`, which override the existing ones. A value that its flag rejects is recorded as an error, even

@@ -18,6 +18,7 @@ mod notifications;
 mod read;
 mod shape;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
 use std::fmt::Write as _;
@@ -33,6 +34,7 @@ pub(crate) use self::layers::{LoadError, Loaded, load};
 use self::notifications::Notifications;
 use self::read::FileError;
 use crate::file::read_regular;
+use crate::manifest::fix_of_non_breaking_space;
 use crate::notify::NotificationConfig;
 
 /// The path at which the Helm chart mounts the configuration file.
@@ -123,6 +125,22 @@ impl ConfigIssue {
     }
 }
 
+/// Names the cause in each error that may come from a non-breaking space in the file, which has these `bytes`.
+fn with_likely_fixes(mut issues: Vec<ConfigIssue>, bytes: &[u8]) -> Vec<ConfigIssue> {
+    let text = String::from_utf8_lossy(bytes);
+    let fixes = (1..).zip(text.lines()).filter_map(|(number, line)| Some((number, fix_of_non_breaking_space(line)?)));
+    let fixes: BTreeMap<u64, _> = fixes.collect();
+    for issue in &mut issues {
+        let Origin::File { line, field, .. } = &issue.origin else { continue };
+        // The parser notices a syntax error, which has no field, up to two lines late.
+        let first = if field.is_empty() { line.saturating_sub(2) } else { *line };
+        if let Some((_, fix)) = fixes.range(first..=*line).next() {
+            issue.message = format!("{}; {fix}", issue.message);
+        }
+    }
+    issues
+}
+
 impl fmt::Display for ConfigIssue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Escape control characters, so that text from the file cannot act as a terminal escape sequence.
@@ -163,7 +181,7 @@ pub(super) fn notifications(path: &Path) -> Result<NotificationConfig, LoadError
 /// Only the structure of the file is checked. Conflicts between its settings are not, because flags may resolve them.
 pub(super) fn notifications_in(path: &Path, bytes: &[u8]) -> Result<NotificationConfig, LoadError> {
     let (_, notifications, issues) = read_file(path, bytes);
-    if issues.is_empty() { Ok(notifications.config) } else { Err(LoadError::Invalid(issues)) }
+    if issues.is_empty() { Ok(notifications.config) } else { Err(LoadError::Invalid(with_likely_fixes(issues, bytes))) }
 }
 
 /// clap's definition of the command `run`.

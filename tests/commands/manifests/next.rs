@@ -36,6 +36,19 @@ fn unknown_fields_of_volcano_are_named_and_other_custom_cronjobs_are_skipped() {
 }
 
 #[test]
+fn a_cronjob_inside_another_document_is_named_as_by_lint() {
+    let inner = "{apiVersion: batch/v1, kind: CronJob, metadata: {name: a}, spec: {schedule: '@daily'}}";
+    let template = format!("{{apiVersion: template.openshift.io/v1, kind: Template, objects: [{inner}]}}");
+    let values = format!("extraObjects: [{inner}]");
+    let skipped = ["skipped a CronJob inside another document", "render it first"];
+    for document in [&template, &values] {
+        check("lint a.yaml", &[("a.yaml", document)], 0, &skipped);
+        check("next -f a.yaml", &[("a.yaml", document)], 2, &skipped);
+        check("next -f .", &[("a.yaml", document), ("b.yaml", CRONJOB)], 0, &[skipped[0], LISTED]);
+    }
+}
+
+#[test]
 fn an_unknown_field_of_an_exported_object_is_a_warning() {
     let exported = with("name", "resourceVersion: '7'\n  future: 1");
     check("next -f a", &[("a", &exported)], 0, &[LISTED, "warning: a:1: CronJob default/export: unknown field"]);

@@ -35,6 +35,28 @@ fn the_committed_files_are_those_of_the_binary_and_every_configuration_is_valid(
 }
 
 #[test]
+fn a_non_breaking_space_is_named_as_the_cause() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("config.yaml");
+    let path = file.to_str().unwrap();
+    for (body, is_named) in [
+        ("metrics:\n\u{a0}\u{a0}secure: false\n", true),
+        ("metrics:\n  secure:\u{a0}false\n", true),
+        ("shutdownBudget:\u{a0}25s\nmetrics: {}\n", true),
+        ("shutdownBudget: 25s\u{a0}\n", true),
+        ("# a\u{a0}remark\nshutdownBudget: soon\n", false),
+    ] {
+        let head = "apiVersion: cronjob-controller.config/v1alpha1\nkind: ControllerConfiguration\n";
+        fs::write(&file, format!("{head}{body}")).unwrap();
+        for command in [&["config", "validate", path][..], &["run", "--config", path]] {
+            let output = run(command);
+            let told = text(&output.stderr);
+            assert_eq!((output.status.code(), told.contains("non-breaking space")), (Some(2), is_named), "{told}");
+        }
+    }
+}
+
+#[test]
 fn every_error_in_a_file_is_reported_and_ends_with_code_2() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("config.yaml");
