@@ -7,8 +7,8 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use super::target::{Target, annotation};
-use crate::api::rfc3339;
-use crate::client::{FieldOwners, FieldPath, is_readopted};
+use crate::api::{rfc3339, wire};
+use crate::client::{CommandScope, FieldOwners, FieldPath, Suspect, find_leader, is_created_by_built_in, is_readopted};
 use crate::model::{Adoption, StoredHistory, WallTime};
 use crate::plan::PREFIX;
 use crate::query::text;
@@ -59,6 +59,7 @@ pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime, is_nam
     }
     let before = before.map(|before| format!(" (was {before})")).unwrap_or_default();
     target.announce(&format!("paused until {shown}{before}{}", next_run(target)));
+    warn_of_second_controller(target).await;
     warn_of_remaining_runs(target);
     Ok(())
 }
@@ -123,6 +124,23 @@ async fn warn_of_release(target: &Target<'_>, object: &Value) {
     {
         let effect = "returns the CronJob to the built-in controller, which ignores the pause";
         conflicting_owners.iter().for_each(|owner| target.warn(&owner.describe(FieldPath::DEADLINE, effect)));
+    }
+}
+
+/// Warns if the built-in controller runs the CronJob too, because that goes on during the pause.
+async fn warn_of_second_controller(target: &Target<'_>) {
+    let (client, cronjob) = (target.client, target.cronjob());
+    if cronjob.adoption == Adoption::Marked {
+        return;
+    }
+    let scope = CommandScope { api: None, namespaces: vec![Some(cronjob.key.namespace.to_string())] };
+    let find = async || find_leader(client, &scope, None, target.as_of.now).await.ok();
+    let Some(leader) = target.leader.get_or_init(find).await else { return };
+    let jobs = target.snapshot.jobs.iter().flatten().map(|job| &*job.job);
+    let Some(suspect) = Suspect::of(&cronjob, jobs, leader) else { return };
+    let path = wire(cronjob.flavor).job_path(&cronjob.key.namespace, &suspect.job.key.name);
+    if client.get(&path).await.is_ok_and(|job| is_created_by_built_in(&job)) {
+        target.warn(&suspect.warning(client));
     }
 }
 

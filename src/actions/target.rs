@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
 use crate::api::wire;
-use crate::client::{Client, CommandReporter, DryRun, FieldPath};
+use crate::client::{Client, CommandReporter, DryRun, FieldPath, Leader};
 use crate::plan::PREFIX;
 use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, RunOutcome, text};
 
@@ -29,6 +29,8 @@ pub(crate) struct Target<'a> {
     /// Whether the cluster has no Lease of this project's controller. It is looked up once for all CronJobs of the
     /// command.
     pub(crate) has_no_lease: &'a OnceCell<bool>,
+    /// The controller's leader, which is looked up once too. `None` if the user may not read its Lease.
+    pub(crate) leader: &'a OnceCell<Option<Leader>>,
 }
 
 /// A merge patch that sets the annotation `cronjob-controller.dev/KEY`, or removes it if `value` is `None`.

@@ -29,8 +29,8 @@ const MAX_NAMESPACES: usize = 8;
 /// The state of the controller's Lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Leader {
-    /// The replica with this `holderIdentity` is the leader.
-    Elected(String),
+    /// The replica with this `holderIdentity` is the leader, in a term that began at `since`.
+    Elected { holder: String, since: WallTime },
     /// The holder only observes, so adopted CronJobs have had no controller since it acquired the Lease.
     Observer { holder: String, since: WallTime },
     /// The Lease was released or has expired, or `release --hand-back-jobs` holds it.
@@ -81,7 +81,7 @@ impl Leader {
         } else if state.holder.ends_with(OBSERVER_SUFFIX) {
             Self::Observer { holder: state.holder, since: state.acquired }
         } else {
-            Self::Elected(state.holder)
+            Self::Elected { holder: state.holder, since: state.acquired }
         }
     }
 
@@ -91,7 +91,7 @@ impl Leader {
     }
 
     pub(crate) fn is_elected(&self) -> bool {
-        matches!(self, Self::Elected(_))
+        matches!(self, Self::Elected { .. })
     }
 }
 

@@ -13,6 +13,7 @@ mod ownership;
 mod record;
 mod requests;
 mod scope;
+mod second_controller;
 
 pub(crate) use calendar::{read_calendars, read_config_maps};
 pub(crate) use cronjobs::Purpose;
@@ -26,6 +27,7 @@ pub(crate) use ownership::{ConflictingOwner, FieldOwners, FieldPath, is_readopte
 pub(crate) use record::{Controller, CronJobRecord};
 pub(crate) use requests::{Client, DryRun, JSON_PATCH, MERGE_PATCH, RequestIdentity, collection};
 pub(crate) use scope::{CommandScope, Selection};
+pub(crate) use second_controller::{Suspect, is_created_by_built_in};
 
 /// Receives the messages of a command as they occur.
 pub(crate) trait CommandReporter {

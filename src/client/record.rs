@@ -141,6 +141,13 @@ impl CronJobRecord {
         self.controller == Controller::Ours && (!has_later_write || self.history.get().scheduling.lapsed.is_some())
     }
 
+    /// Whether our controller has run this CronJob since `time` although it is not adopted, as it does with
+    /// `--cronjob-controller=all`. Unlike [`Self::controller`], it does not depend on who wrote last.
+    pub(super) fn is_run_unadopted_since(&self, time: WallTime) -> bool {
+        let StoredHistory::Valid(history) = &self.history else { return false };
+        self.adoption != Adoption::Marked && !history.scheduling.marked && self.written_by_us >= Some(time)
+    }
+
     pub(crate) fn path(&self) -> String {
         wire(self.flavor).cronjob_path(&self.key.namespace, &self.key.name)
     }

@@ -40,7 +40,7 @@ pub(crate) async fn adopt(
                 installation.lease,
                 installation.upgrade_advice(client)
             ),
-            Ok(Leader::Elected(_)) => {}
+            Ok(Leader::Elected { .. }) => {}
             // A dry run may precede the installation.
             Ok(_) if client.dry_run != DryRun::None => report.warning(format!(
                 "no controller holds the Lease {}, and adopted CronJobs do not run until one does",

@@ -17,6 +17,7 @@ use super::owners::warn_of_conflicting_owners;
 use super::permissions::NeededPermissions;
 use super::receivers::{Receivers, check_deliveries, check_heartbeat, check_receivers};
 use super::rejections::check_rejections;
+use super::second_controller::check_second_controller;
 use super::watchdog::check_watchdog;
 use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection};
 use crate::api::rfc3339;
@@ -51,7 +52,7 @@ pub(crate) async fn check_installation(
             "cronjob-controller is not installed: no controller holds the Lease {lease}, and the service account \
              {account} does not exist. For an installation with other names, pass --lease and --service-account"
         )),
-        Ok(Leader::Elected(holder)) => report.info(format!("leader: {holder}")),
+        Ok(Leader::Elected { holder, .. }) => report.info(format!("leader: {holder}")),
         Ok(Leader::Observer { holder, .. }) => {
             report.info(format!("leader: {holder}"));
             let upgrade = installation.upgrade_advice(client);
@@ -81,12 +82,16 @@ pub(crate) async fn check_installation(
     for pod in scope.pods_held_too_long(client, &jobs, installation, report).await {
         pod.report(client, installation, report);
     }
+    let hand_back = Lapse::repair_of_job(&installation.job_controller);
     if only_observes {
         check_observed(client, &cronjobs, report);
-        report_dependent_jobs(client, &jobs, &installation.job_controller, report).await;
+        report_dependent_jobs(client, &jobs, installation, &hand_back, report).await;
         return Ok(());
     }
     check_marks(client, &cronjobs, report);
+    if let Ok(leader) = &leader {
+        check_second_controller(client, leader, &cronjobs, &jobs, report);
+    }
     check_watchdog(client, installation, report).await;
     check_heartbeat(&cronjobs, receivers, report);
     let calendars = read_calendars(client, &cronjobs, report).await;
@@ -106,7 +111,7 @@ pub(crate) async fn check_installation(
     check_adopted(client, installation, &cronjobs, report).await;
     check_rejections(client, scope, installation, &cronjobs, &jobs, report).await;
     if leader.is_ok_and(|leader| !leader.is_elected()) {
-        report_dependent_jobs(client, &jobs, &installation.job_controller, report).await;
+        report_dependent_jobs(client, &jobs, installation, &hand_back, report).await;
     } else {
         check_finalizers(client, installation, &jobs, report).await;
     }
@@ -237,7 +242,10 @@ pub(crate) async fn check_uninstall(
         }
     }
     let jobs = scope.jobs(client, report).await?;
-    report_dependent_jobs(client, &jobs, manager, report).await;
+    // A hand-back is rejected while there is a leader. If that is unknown, `release --wait` finds out and says so.
+    let is_down = installation.leader(client).await.is_ok_and(|leader| !leader.is_elected());
+    let release = if is_down { Lapse::repair_of_job(manager) } else { installation.release_and_wait() };
+    report_dependent_jobs(client, &jobs, installation, &release, report).await;
     let finished = jobs.iter().filter(|entry| entry.job.finish.is_some() && entry.is_managed_by(manager));
     for pod in scope.held_pods(client, finished, report).await {
         pod.report(client, installation, report);
@@ -288,8 +296,15 @@ fn check_marks(client: &Client, cronjobs: &[CronJobRecord], report: &dyn Command
 }
 
 /// Reports the Jobs that need a running controller: those with the run finalizer, and the unfinished Jobs of its Job
-/// controller.
-async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controller: &str, report: &dyn CommandReporter) {
+/// controller. `release` is the command that frees such a Job, without the CronJob's name.
+async fn report_dependent_jobs(
+    client: &Client,
+    jobs: &[JobEntry],
+    installation: &Installation,
+    release: &str,
+    report: &dyn CommandReporter,
+) {
+    let job_controller = &installation.job_controller;
     for entry in jobs {
         if entry.job.finalizer.is_some() {
             let release = client.invocation.own(&format!("release --all -n {}", entry.job.key.namespace));
@@ -298,11 +313,7 @@ async fn report_dependent_jobs(client: &Client, jobs: &[JobEntry], job_controlle
         if entry.depends_on(job_controller) {
             let namespace = &entry.job.key.namespace;
             let repair = match owner_of(&entry.job) {
-                Some(owner) => client.invocation.own(&format!(
-                    "{} {} -n {namespace}",
-                    Lapse::repair_of_job(job_controller),
-                    owner.name
-                )),
+                Some(owner) => client.invocation.own(&format!("{release} {} -n {namespace}", owner.name)),
                 // Only the Jobs of CronJobs can be handed back.
                 None => client.invocation.kubectl(&format!("delete job {} -n {namespace}", entry.job.key.name)),
             };

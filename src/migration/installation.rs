@@ -6,9 +6,9 @@ use serde_json::json;
 
 use super::Workload;
 use crate::api::wire;
-use crate::client::{Client, Leader, collection, read_leader};
+use crate::client::{Client, DEFAULT_LEASE, Leader, collection, read_leader};
 use crate::clock::Clock;
-use crate::model::{ApiFailure, Flavor, ObjectKey};
+use crate::model::{ApiFailure, Flavor, JOB_CONTROLLER_NAME, ObjectKey};
 use crate::util::percent;
 
 /// The installed controller that a command works with.
@@ -38,6 +38,20 @@ impl Installation {
     pub(super) async fn describe_account(&self, client: &Client) -> String {
         let remark = if self.lacks_account(client).await { "which does not exist; " } else { "" };
         format!("service account {} ({remark}see --service-account)", self.service_account)
+    }
+
+    /// The command that releases a CronJob and waits for the Jobs of this installation's Job controller.
+    pub(super) fn release_and_wait(&self) -> String {
+        let mut command = "release --wait=1h".to_owned();
+        for (flag, value, default) in [
+            ("lease", &self.lease.to_string(), DEFAULT_LEASE),
+            ("job-controller-name", &self.job_controller, JOB_CONTROLLER_NAME),
+        ] {
+            if value != default {
+                command += &format!(" --{flag}={}", shlex::try_quote(value).unwrap_or_default());
+            }
+        }
+        command
     }
 
     /// How to turn an installation that only observes CronJobs into one that runs them, and keep its other settings.

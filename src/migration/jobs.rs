@@ -8,7 +8,7 @@ use anyhow::bail;
 use serde_json::Value;
 
 use crate::api::{DecodeError, decode_batch_job, decode_job_object, finalizer_patch, wire};
-use crate::client::{Client, CommandReporter, CommandScope, JSON_PATCH};
+use crate::client::{Client, CommandReporter, CommandScope, JSON_PATCH, is_created_by_built_in};
 use crate::model::{BatchJob, Flavor, JobObject, WallTime};
 
 /// A Job, with the additional fields that `release` and `doctor` need.
@@ -22,6 +22,7 @@ pub(super) struct JobEntry {
     /// tracking finalizer from its Pods.
     pub(super) awaits_pods: bool,
     pub(super) managed_by: Option<String>,
+    pub(super) is_created_by_built_in: bool,
     /// The whole Job, only if it has `backoffLimitPerIndex`.
     pub(super) per_index: Option<Arc<BatchJob>>,
 }
@@ -62,6 +63,7 @@ impl JobEntry {
             awaits_pods,
             job,
             managed_by,
+            is_created_by_built_in: is_created_by_built_in(object),
         })
     }
 

@@ -50,7 +50,7 @@ impl<'a> LeaseHold<'a> {
             Leader::NoLease => find_leader(client, scope, None, now).await.unwrap_or(Leader::NoLease),
             leader => leader,
         };
-        if let Leader::Elected(holder) = leader {
+        if let Leader::Elected { holder, .. } = leader {
             bail!(
                 "--hand-back-jobs needs the controller to be down, but {holder} holds its Lease. Let it finish the \
                  Jobs with --wait, or scale it to 0. If its Job controller is off, turn that on instead, with the chart's \

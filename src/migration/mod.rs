@@ -26,6 +26,7 @@ mod receivers;
 mod record;
 mod rejections;
 mod release;
+mod second_controller;
 mod waiters;
 mod watchdog;
 mod workload;

@@ -28,7 +28,8 @@ impl Workload {
     }
 
     pub(super) async fn of_leader(client: &Client, installation: &Installation) -> anyhow::Result<Self> {
-        let (Leader::Elected(holder) | Leader::Observer { holder, .. }) = installation.leader(client).await? else {
+        let (Leader::Elected { holder, .. } | Leader::Observer { holder, .. }) = installation.leader(client).await?
+        else {
             anyhow::bail!("there is no leader");
         };
         // The Lease's `holderIdentity` starts with the host name, which is the Pod's name.

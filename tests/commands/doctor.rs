@@ -142,3 +142,94 @@ async fn a_missing_installation_is_one_finding() {
     let findings = output(&Cluster::start().await, &["doctor"]);
     assert!(findings.contains("cronjob-controller is not installed") && !findings.contains("permission"), "{findings}");
 }
+
+/// Creates the default Lease, whose `holder` has led since `cluster.due`.
+async fn add_lease(cluster: &Cluster, holder: &str) {
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "cronjob-controller-system"}});
+    cluster.send(Method::POST, "/api/v1/namespaces", namespace).await;
+    let since = cluster.due.format("%Y-%m-%dT%H:%M:%S%.6fZ").to_string();
+    let spec =
+        json!({"holderIdentity": holder, "acquireTime": since, "renewTime": since, "leaseDurationSeconds": 86400});
+    let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": {"name": "cronjob-controller"}, "spec": spec});
+    cluster.send(Method::POST, "/apis/coordination.k8s.io/v1/namespaces/cronjob-controller-system/leases", lease).await;
+}
+
+fn owned_by(cronjob: &Value) -> Value {
+    let (name, uid) = (&cronjob["metadata"]["name"], &cronjob["metadata"]["uid"]);
+    json!([{"apiVersion": "batch/v1", "kind": "CronJob", "name": name, "uid": uid, "controller": true}])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn before_an_uninstall_a_hand_back_is_advised_only_without_a_leader() {
+    for (holder, advice) in [("a", "release --wait=1h task -n bulk"), ("", "--hand-back-jobs task -n bulk")] {
+        let cluster = Cluster::start().await;
+        add_lease(&cluster, holder).await;
+        let metadata = json!({"ownerReferences": owned_by(&cluster.add("bulk", "task", json!({})).await)});
+        add_job(&cluster, "task-1", json!({"metadata": metadata, "spec": {"managedBy": MANAGED_BY_US}})).await;
+        let findings = output(&cluster, &["doctor", "--before-uninstall"]);
+        assert!(findings.contains(advice), "{findings}");
+    }
+}
+
+/// What `doctor` and `pause --until` can see of who runs a CronJob. The leader's term has begun at minute 0.
+#[derive(Clone, Copy, Debug)]
+struct Evidence {
+    is_history_marked: bool,
+    history_written_minute: i64,
+    /// The minute and the creator of each scheduled Job.
+    jobs: &'static [(i64, &'static str)],
+}
+
+const BUILT_IN: &str = "kube-controller-manager";
+const OURS: &str = "cronjob-controller";
+
+impl Evidence {
+    async fn store(self, cluster: &Cluster) {
+        let at = |minute| cluster.due + TimeDelta::minutes(minute);
+        let mut cronjob = cluster.add("bulk", "task", json!({})).await;
+        let history = json!({"v": 1, "uid": cronjob["metadata"]["uid"], "marked": self.is_history_marked, "runs": []});
+        cronjob["metadata"]["annotations"] = json!({"cronjob-controller.dev/history": history.to_string()});
+        let fields = json!({"f:metadata": {"f:annotations": {"f:cronjob-controller.dev/history": {}}}});
+        cronjob["metadata"]["managedFields"] = json!([
+            {"manager": OURS, "subresource": "status", "time": at(self.history_written_minute), "fieldsV1": fields},
+        ]);
+        assert!(cluster.sandbox.store_unvalidated(find("batch", "v1", "cronjobs").unwrap(), &cronjob));
+        for (minute, creator) in self.jobs {
+            let managers = json!([
+                {"manager": creator, "fieldsV1": {"f:spec": {}}},
+                {"manager": BUILT_IN, "subresource": "status", "fieldsV1": {"f:status": {}}},
+            ]);
+            let metadata = json!({"creationTimestamp": at(*minute), "ownerReferences": owned_by(&cronjob),
+                "annotations": {"batch.kubernetes.io/cronjob-scheduled-timestamp": at(*minute)}, "managedFields": managers});
+            add_job(cluster, &format!("task-{}", at(*minute).timestamp() / 60), json!({"metadata": metadata})).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_cronjob_controller_is_named_only_with_evidence_from_this_term() {
+    let fault = Evidence { is_history_marked: false, history_written_minute: 1, jobs: &[(1, OURS), (2, BUILT_IN)] };
+    for (evidence, holder, is_named) in [
+        (fault, "a", true),
+        (fault, "", false),
+        (fault, "a_observer", false),
+        (Evidence { is_history_marked: true, ..fault }, "a", false),
+        (Evidence { history_written_minute: -1, ..fault }, "a", false),
+        (Evidence { jobs: &[(1, BUILT_IN), (2, OURS)], ..fault }, "a", false),
+        (Evidence { jobs: &[(-1, BUILT_IN)], ..fault }, "a", false),
+        (Evidence { jobs: &[], ..fault }, "a", false),
+    ] {
+        let cluster = Cluster::start().await;
+        add_lease(&cluster, holder).await;
+        evidence.store(&cluster).await;
+        let created = (cluster.due + TimeDelta::minutes(2)).format("at %FT%TZ").to_string();
+        for command in [&["doctor"][..], &["pause", "task", "--until=1h", "--dry-run"]] {
+            let findings = output(&cluster, command);
+            let warning = findings.lines().find(|line| line.contains("kube-controller-manager created its Job"));
+            assert_eq!(warning.is_some(), is_named, "{evidence:?} under {holder:?}: {findings}");
+            let parts = [&created, "turned off since", "values-managed.yaml", "adopt task -n bulk"];
+            assert!(warning.is_none_or(|warning| parts.iter().all(|part| warning.contains(part))), "{findings}");
+        }
+    }
+}

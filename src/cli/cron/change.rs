@@ -138,9 +138,9 @@ pub(super) async fn apply_to(
 ) -> anyhow::Result<()> {
     let Session { client, report, as_of, .. } = session;
     let (token, has_no_lease) = (&format!("{:010x}", random_seed() & 0xff_ffff_ffff), &OnceCell::new());
-    let total = snapshots.len();
+    let (leader, total) = (&OnceCell::new(), snapshots.len());
     let results = stream::iter(snapshots).map(async |snapshot| {
-        let mut target = Target { client, report, snapshot, as_of: *as_of, token, has_no_lease };
+        let mut target = Target { client, report, snapshot, as_of: *as_of, token, has_no_lease, leader };
         let result = action(session, &mut target).await;
         (target.snapshot.cronjob.to_string(), result)
     });

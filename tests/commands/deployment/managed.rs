@@ -61,7 +61,8 @@ fn the_hook_checks_what_the_installation_covers() {
     let pod = &object(&objects, "Job/cronjob-controller-uninstall-check")["spec"]["template"];
     assert_eq!(
         texts(&pod["spec"]["containers"][0]["args"]).join(" "),
-        "doctor --before-uninstall --namespace=shop,123 --job-controller-name=example.com/jobs --api=kubernetes"
+        "doctor --before-uninstall --namespace=shop,123 --job-controller-name=example.com/jobs \
+         --lease=cronjob-controller-system/cronjob-controller.cronjob-controller-system --api=kubernetes"
     );
     let selector = map(&object(&objects, "Service/cronjob-controller-metrics")["spec"]["selector"]);
     assert!(selector.iter().any(|(key, value)| pod["metadata"]["labels"][key] != *value));

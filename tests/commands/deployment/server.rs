@@ -163,8 +163,10 @@ fn helm_installs_upgrades_rolls_back_and_removes(plane: &ControlPlane) {
     };
     let notes = run(&["install", "blue", CHART, "--create-namespace"]);
     assert!(notes.contains("installed as blue-cronjob-controller in namespace blue"), "{notes}");
+    assert!(notes.contains("NOTES:\nWARNING: cronJobs is not set"), "{notes}");
     assert_eq!(replicas(), "2");
-    run(&["upgrade", "blue", CHART, "--set=replicaCount=1"]);
+    let notes = run(&["upgrade", "blue", CHART, "--set=replicaCount=1,cronJobs=all"]);
+    assert!(notes.contains("NOTES:\ncronjob-controller "), "{notes}");
     assert_eq!(replicas(), "1");
     let budget = ["get", "poddisruptionbudget", "-n", "blue", "-o", "name"];
     assert_eq!(plane.kubectl_ok(&budget), "", "the budget went with the second replica");

@@ -48,6 +48,7 @@ spec:
             - --before-uninstall
             - {{ include "cc.scopeFlag" . }}
             - {{ printf "--job-controller-name=%s" (include "cc.jobControllerName" .) | quote }}
+            - {{ printf "--lease=%s/%s" (include "cc.leaseNamespace" .) (include "cc.leaseName" .) | quote }}
             {{- if not .Values.rbac.volcano }}
             - --api=kubernetes
             {{- else if not .Values.rbac.kubernetes }}
