@@ -127,6 +127,8 @@ rbac:
 # A FlowSchema that takes the lease's requests past our own herd of Job creations.
 priorityAndFairness:
   create: true
+  # The PriorityLevelConfiguration of those requests. If GKE rejects this one, use global-default.
+  priorityLevel: leader-election
 
 # Made from two replicas on.
 podDisruptionBudget:

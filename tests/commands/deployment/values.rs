@@ -43,6 +43,16 @@ fn role_and_binding_follow_the_lease() {
 
 #[test]
 #[ignore = "needs Helm"]
+fn the_priority_level_can_be_chosen_and_has_its_default_also_if_older_values_are_reused() {
+    for (value, level) in [("null", "leader-election"), (r#""global-default""#, "global-default")] {
+        let objects = made(&[&format!("priorityAndFairness.priorityLevel={value}")]);
+        let flow = object(&objects, "FlowSchema/cronjob-controller-leader-election");
+        assert_eq!(flow["spec"]["priorityLevelConfiguration"]["name"], level);
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
 fn a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative() {
     let helm = find("helm");
     let flags = [

@@ -7,7 +7,8 @@ metadata:
     {{- include "cc.labels" . | nindent 4 }}
 spec:
   priorityLevelConfiguration:
-    name: leader-election
+    {{- /* After --reuse-values from an older chart, the value is missing. */}}
+    name: {{ .Values.priorityAndFairness.priorityLevel | default "leader-election" | quote }}
   matchingPrecedence: 200
   distinguisherMethod:
     type: ByUser
