@@ -175,7 +175,7 @@ impl Outbreaks {
             for notifications in by_cause {
                 let report = Report::new(outbreak, &notifications, has_sibling);
                 let fewest_members = if likeness.lapse.is_some() { 2 } else { LARGE_FROM };
-                if report.news.len() > 1 || report.members.len() >= fewest_members || report.shares_message {
+                if report.news.len() > 1 || report.ever_affected >= fewest_members || report.shares_message {
                     entries.push(Entry { notifications, report: Some(report) });
                 } else {
                     let cronjobs = if report.is_new { &mut alone } else { &mut repeating };

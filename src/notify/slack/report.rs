@@ -27,6 +27,8 @@ const MAX_COMMANDS_BYTES: usize = 600;
 pub(super) struct Report {
     /// All that have had one of those causes and that no earlier all-clear has covered, sorted.
     pub(super) members: Vec<Member>,
+    /// How many have had one of those causes, also before an earlier all-clear.
+    pub(super) ever_affected: usize,
     /// Those that the update is about, in the order of their notifications.
     pub(super) news: Vec<Member>,
     has_several_causes: bool,
@@ -60,9 +62,10 @@ impl Report {
             |member: &&Member| has_several_causes || news.first().is_some_and(|it| member.has_cause(&it.cause));
         let all_clears = BTreeSet::from_iter(news.iter().filter_map(|member| member.all_clear));
         let is_new = news.iter().any(|member| member.turn == Turn::First);
-        let members = outbreak.members.values().filter(is_covered).filter(|member| member.is_counted_with(&all_clears));
+        let covered = outbreak.members.values().filter(is_covered);
         Self {
-            members: members.cloned().collect(),
+            members: covered.clone().filter(|member| member.is_counted_with(&all_clears)).cloned().collect(),
+            ever_affected: covered.count(),
             news,
             has_several_causes,
             is_new,
@@ -89,8 +92,8 @@ impl Report {
             parts.push(Part::Needed(self.outcome()));
         }
         if new_problems.is_empty() {
-            let since = since(&self.members);
-            parts.push(Part::Needed(format!("They had {}{remark} since {since}{word}", participle(kind))));
+            let (subject, since) = (if self.members.len() == 1 { "It" } else { "They" }, since(&self.members));
+            parts.push(Part::Needed(format!("{subject} had {}{remark} since {since}{word}", participle(kind))));
         } else {
             let (subject, since) = (subject(affected.len(), kind), since(&affected));
             parts.push(Part::Needed(format!("*{subject}{remark}*{word} (since {since})")));

@@ -123,8 +123,25 @@ async fn a_failure_after_the_all_clear_waits_for_the_clock_and_recovers_alone() 
     sleep_secs(600).await;
     let posts = posts(&rig);
     assert_eq!(Vec::from_iter(posts.iter().map(|(minute, _)| *minute)), [0, 1, 6, 11]);
-    assert!(posts[2].1.starts_with("CronJob `shop/payouts` *failed*"), "{posts:#?}");
-    assert!(posts[3].1.starts_with("CronJob `shop/payouts` *recovered*"), "{posts:#?}");
+    assert!(posts[2].1.starts_with("*1 CronJob failed*"), "{posts:#?}");
+    assert!(posts[3].1.starts_with("*1 CronJob recovered*\n"), "{posts:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_that_ends_while_it_waits_is_shown_with_its_recovery() {
+    let rig = rig();
+    refuse(&rig, 0..5);
+    sleep_secs(60).await;
+    recover(&rig, 0..5, 2);
+    sleep_secs(30).await;
+    refuse_at(&rig, "shop/payouts", "db");
+    sleep_secs(20).await;
+    rig.send("shop/payouts", 2, Recovered);
+    sleep_secs(600).await;
+    let (_, last) = posts(&rig).pop().unwrap();
+    for part in ["*1 CronJob recovered*\n", "It had failed", "`shop/payouts`", "Connection refused"] {
+        assert!(last.contains(part), "{part} is not in {last}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,6 +3,8 @@
 use super::*;
 
 const REFUSED: &str = "connection to server at pg-main, port 5432 failed: Connection refused";
+/// An outbreak of 500 CronJobs can double at 5, 10, 20, 40, 80, 160 and 320.
+const DOUBLINGS_OF_500: usize = 7;
 
 /// A Slack receiver that gets output, and a CloudEvents sink.
 pub(super) fn rig() -> Rig {
@@ -97,7 +99,7 @@ async fn an_hour_of_failures_and_an_hour_of_recoveries_give_a_post_every_five_mi
         }
         sleep_secs(3600).await;
         let posts = posts(&rig);
-        assert!(posts.len() <= 26 && posts.iter().all(|(_, post)| post.len() < 2000), "{posts:#?}");
+        assert!(posts.len() <= 26 + DOUBLINGS_OF_500 && posts.iter().all(|(_, post)| post.len() < 2000), "{posts:#?}");
         let end = &posts.last().unwrap().1;
         let rerun = "Run them again: `kubectl cron trigger --failed -n team-0 sync-480 sync-485 sync-490 sync-495; ";
         for part in ["*480 CronJobs recovered*, 20 still broken", "Still broken: `team-0/sync-480`", REFUSED, rerun] {
@@ -119,7 +121,8 @@ async fn updates_come_every_five_minutes_and_hold_up_no_other_cause() {
         }
         sleep_secs(30).await;
     }
-    assert_eq!(Vec::from_iter(posts(&rig).iter().map(|(minute, _)| *minute)), [0, 5, 10, 12, 15, 20]);
+    // The outbreak doubles in minutes 4 and 14.
+    assert_eq!(Vec::from_iter(posts(&rig).iter().map(|(minute, _)| *minute)), [0, 4, 9, 12, 14, 19]);
     assert!(!posts(&rig)[3].1.contains(REFUSED));
     // What waits is no backlog, and is left to the next leader.
     assert_eq!(rig.counts("slack"), [26, 0, 0]);
@@ -145,7 +148,7 @@ async fn the_end_is_told_at_once_but_a_relapse_and_its_end_wait_within_the_hour(
     assert_eq!(Vec::from_iter(posts.iter().map(|(minute, _)| *minute)), [0, 5, 6, 11, 16, 77]);
     assert!(posts[1].1.contains("Run them again: `kubectl cron trigger --failed -n team-0 sync-5`"), "{posts:#?}");
     assert!(posts[2].1.starts_with("*5 CronJobs recovered*, 1 deleted without recovering\n"), "{posts:#?}");
-    assert!(posts[3].1.starts_with("CronJob `team-0/sync-0` *failed*"), "{posts:#?}");
+    assert!(posts[3].1.starts_with("*1 CronJob failed*"), "{posts:#?}");
     assert!(posts[5].1.starts_with("CronJob `team-0/sync-0` *failed*"), "{posts:#?}");
 }
 
@@ -231,7 +234,7 @@ async fn an_hour_of_causes_that_are_only_alike_gives_a_post_every_five_minutes()
             }
             sleep_secs(3600).await;
             let posts = posts(&rig);
-            assert!(posts.len() <= 28, "{causes} causes, every {gap_ms} ms: {posts:#?}");
+            assert!(posts.len() <= 28 + DOUBLINGS_OF_500, "{causes} causes, every {gap_ms} ms: {posts:#?}");
             assert!(posts.iter().all(|(_, post)| post.len() < 2000), "{posts:#?}");
             assert!(!posts.iter().any(|(_, post)| post.contains("*500 CronJobs failed*:")), "{posts:#?}");
             assert_eq!(rig.counts("slack"), [1000, 0, 0]);
