@@ -12,6 +12,10 @@ use crate::model::{Flavor, Job, WallTime};
 /// The built-in controller's name in `metadata.managedFields`.
 const BUILT_IN_MANAGER: &str = "kube-controller-manager";
 
+/// Helm's arguments for running only adopted CronJobs. They keep the release's other values, and the alerts of the
+/// CronJobs that are not adopted.
+const TO_MANAGED: &str = "--reset-then-reuse-values --set cronJobs=marked,rbac.jobs=true,observe=all";
+
 /// A CronJob that both controllers may run.
 pub(crate) struct Suspect<'a> {
     cronjob: &'a CronJobRecord,
@@ -43,8 +47,8 @@ impl<'a> Suspect<'a> {
         format!(
             "{BUILT_IN_MANAGER} created its Job {} at {}, although cronjob-controller runs this CronJob. The built-in \
              controller ignores pause --until, jitter and all other policies. If it has been turned off since, this is \
-             expected. Otherwise upgrade the chart with -f values-managed.yaml, or apply install-managed.yaml, and run \
-             `{adopt}`",
+             expected. Otherwise change to the mode of values-managed.yaml: add `{TO_MANAGED}` to `helm upgrade`, or \
+             see \"Plain manifests\" in docs/start/install.md. Then adopt each CronJob that has a policy, as with `{adopt}`",
             self.job.key.name,
             rfc3339(self.created, 0)
         )

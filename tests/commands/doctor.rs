@@ -228,7 +228,7 @@ async fn a_second_cronjob_controller_is_named_only_with_evidence_from_this_term(
             let findings = output(&cluster, command);
             let warning = findings.lines().find(|line| line.contains("kube-controller-manager created its Job"));
             assert_eq!(warning.is_some(), is_named, "{evidence:?} under {holder:?}: {findings}");
-            let parts = [&created, "turned off since", "values-managed.yaml", "adopt task -n bulk"];
+            let parts = [&created, "turned off since", "values-managed.yaml", "observe=all", "adopt task -n bulk"];
             assert!(warning.is_none_or(|warning| parts.iter().all(|part| warning.contains(part))), "{findings}");
         }
     }
