@@ -42,7 +42,7 @@ fn a_cronjob_inside_another_document_is_named_as_by_lint() {
     let values = format!("extraObjects: [{inner}]");
     let skipped = ["skipped a CronJob inside another document", "render it first"];
     for document in [&template, &values] {
-        check("lint a.yaml", &[("a.yaml", document)], 0, &skipped);
+        check("lint a.yaml", &[("a.yaml", document)], 1, &skipped);
         check("next -f a.yaml", &[("a.yaml", document)], 2, &skipped);
         check("next -f .", &[("a.yaml", document), ("b.yaml", CRONJOB)], 0, &[skipped[0], LISTED]);
     }

@@ -43,7 +43,7 @@ fn a_non_breaking_space_is_named_as_the_cause() {
         ("metrics:\n\u{a0}\u{a0}secure: false\n", true),
         ("metrics:\n  secure:\u{a0}false\n", true),
         ("shutdownBudget:\u{a0}25s\nmetrics: {}\n", true),
-        ("shutdownBudget: 25s\u{a0}\n", true),
+        ("metrics:\n  bindAddress: \u{a0}:8443\n", true),
         ("# a\u{a0}remark\nshutdownBudget: soon\n", false),
     ] {
         let head = "apiVersion: cronjob-controller.config/v1alpha1\nkind: ControllerConfiguration\n";
