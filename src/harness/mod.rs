@@ -8,6 +8,8 @@ pub mod decision;
 mod interruptions;
 mod monitored;
 #[cfg(test)]
+mod request_groups;
+#[cfg(test)]
 mod server;
 
 use serde_json::Value;

@@ -187,7 +187,8 @@ fn a_single_run_of_either_group_goes_before_the_busy_namespaces_of_both() {
         let mut model = Model::new(20, 5);
         (0..400).for_each(|number| model.add_jobs(&format!("busy-{number}"), 10, 1));
         model.pass(12);
-        (0..400).for_each(|number| model.add_jobs_with(&format!("busy-{number}"), 1, time_sensitive(1)));
+        // The Jobs of the first five have not waited, so those count as having had no turn.
+        (5..400).for_each(|number| model.add_jobs_with(&format!("busy-{number}"), 1, time_sensitive(1)));
         let before = model.created.len();
         model.add_jobs_with("single", 1, single);
         model.pass(1);

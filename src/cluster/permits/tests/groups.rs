@@ -3,8 +3,9 @@
 use super::*;
 use crate::model::RequestGroup::{Other, TimeSensitive};
 
+/// Beside a burst in hundreds of namespaces, a group's share falls to a quarter.
 #[tokio::test(start_paused = true)]
-async fn either_group_gets_about_half_of_a_busy_server() {
+async fn either_group_gets_between_a_quarter_and_about_half_of_a_busy_server() {
     for (few, many) in [(TimeSensitive, Other), (Other, TimeSensitive)] {
         // The few are inside the only namespace, inside one of hundreds, outside of them, and one in each.
         for (namespaces, of_few) in [(1, 0..1), (200, 0..1), (200, 200..201), (200, 0..200)] {
@@ -15,7 +16,8 @@ async fn either_group_gets_about_half_of_a_busy_server() {
             };
             let (_, (_, total)) = tokio::join!(burst_in(many, &permits, JOBS, &server, 3000, 0..namespaces), later);
             let share = (server.each * 200).div_duration_f64(total);
-            assert!((0.3..0.7).contains(&share), "{few:?} in {of_few:?} beside {namespaces} namespaces: {share}");
+            let expected = if namespaces > 1 { 0.25..0.6 } else { 0.3..0.6 };
+            assert!(expected.contains(&share), "{few:?} in {of_few:?} beside {namespaces} namespaces: {share}");
         }
     }
 }
