@@ -98,6 +98,15 @@ impl Orphans {
         }
     }
 
+    /// The group of the Job that controls `pods`, if that is cached. A finished Job's Pods block its deletion in the
+    /// foreground until they have lost their finalizer.
+    fn group_of_cached_job(&self, pods: &[Arc<Pod>]) -> Option<RequestGroup> {
+        let pod = pods.first()?;
+        let owner = pod.controller.as_ref()?;
+        let job = self.shared.jobs.cache.get(&ObjectKey::new(pod.key.namespace.clone(), &*owner.name))?;
+        Some(self.shared.backlogs.group_of(&job))
+    }
+
     /// Removes the tracking finalizer from those of `pods` that have lost their Job.
     async fn free_all(&self, calls: &Calls, pods: &[Arc<Pod>]) -> Result<(), StepError> {
         let mut checked = BTreeMap::new();
@@ -185,13 +194,13 @@ impl Reconciler for Orphans {
         // These requests queue behind every create. If each reconcile kept its worker meanwhile, this queue would fall
         // behind the Jobs that finish.
         context.give_way();
-        let calls = &self.shared.calls.in_group(group);
+        let pods = self.pods_to_check(orphan_key);
+        let calls = &self.shared.calls.in_group(self.group_of_cached_job(&pods).unwrap_or(group));
         if let OrphanKey::Leftovers { job, uid, version } = orphan_key
             && self.delete_leftovers(calls, job, uid, version).await
         {
             return Next::done(Some(context.now + COLLECTED_WITHIN));
         }
-        let pods = self.pods_to_check(orphan_key);
         match self.free_all(calls, &pods).await {
             Ok(()) => Next::gone(),
             // The cached Pod was stale. That is not worth logging, and its watch event will enqueue it again.

@@ -72,7 +72,7 @@ async fn a_burst_in_one_namespace_loses_no_run_of_that_namespace() {
     a_burst_loses_no_run(1).await;
 }
 
-/// A Job with a TTL of 0 needs a finalizer patch, a read and a deletion before it is gone.
+/// A Job with a TTL of 0 is gone only after a read, a deletion, and the removal of its own and its Pod's finalizer.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn the_expired_jobs_of_frequent_cronjobs_do_not_pile_up_in_a_burst() {
@@ -82,8 +82,9 @@ async fn the_expired_jobs_of_frequent_cronjobs_do_not_pile_up_in_a_burst() {
     for minute in 2..5 {
         case.pass_until(minute, 59).await;
         let jobs = case.world.request(Method::GET, "/apis/batch/v1/namespaces/quiet-0/jobs", &Value::Null).await;
-        let stored = jobs.unwrap()["items"].as_array().unwrap().len();
-        assert!(stored <= 20, "{stored} Jobs at the end of minute {minute}");
+        let is_complete = |job: &&Value| job["status"]["completionTime"].is_string();
+        let expired = jobs.unwrap()["items"].as_array().unwrap().iter().filter(is_complete).count();
+        assert!(expired <= 10, "{expired} expired Jobs at the end of minute {minute}");
     }
     assert_eq!(case.figures("quiet", "frequent").lost, 0);
 }
