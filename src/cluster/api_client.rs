@@ -1,18 +1,19 @@
 //! The API client for single requests. Watches and leader election do not use it.
 //!
 //! A request waits for a permit of its kind (`permits.rs`), for a slot within the overall limit (`slots.rs`) and for the
-//! optional rate limit, in that order. Start reading at [`ApiClient::send`].
+//! optional rate limit, in that order. Start reading at [`Pending::queue`].
 //!
 //! Invariants
 //! - A write that may have been applied is never sent twice. A write is retried only after a 429 response, which means
 //!   that the API server did not process it, and after the delay that the server asks for.
-//! - The deadline starts when the request is first sent and covers all retries. The wait for the first slot does not
-//!   count, because the deadlines of the requests in flight already bound it.
+//! - The deadline starts when the request is first sent and covers all retries. The wait before that does not count,
+//!   and only [`Ticket::send_by`] limits it.
 //! - Every failure is an [`ApiFailure`]. Code 0 means that it is unknown whether the request was applied.
 //! - A client with a write gate ([`ApiClient::gated`]) sends writes only while this process holds the leader Lease, and
 //!   stops waiting for the response to a write when the gate closes.
 //! - A request whose [`Ticket`] has a check is checked before each attempt, and is withdrawn if the check fails.
-//! - Dropping a call at any point releases its slot. The API server may still apply a request that was already sent.
+//! - Dropping a call at any point releases its permit and its slot. The API server may still apply a request that was
+//!   already sent.
 
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};

@@ -2,7 +2,7 @@
 //! port.
 //!
 //! These requests bypass the client's queue. There are few of them, because the secure port caches the results
-//! and sends only a handful at a time, and operators need the metrics most when the lanes are full.
+//! and sends only a handful at a time, and operators need the metrics most when that queue is long.
 
 use futures::future::BoxFuture;
 use http::{Method, Request, header};

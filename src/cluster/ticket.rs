@@ -65,7 +65,7 @@ pub enum Lane {
     Create,
     /// Status writes and patches of Pods.
     Status,
-    /// Deletions of Jobs and Pods.
+    /// Deletions of Jobs and Pods, the removal of a finished Job's finalizer, and writes of the run history alone.
     Delete,
     /// Reads that no more urgent request depends on.
     Read,

@@ -65,7 +65,8 @@ pub struct EventOptions {
     pub ready: usize,
     /// How many events the writer may hold at a time, including those that wait for a retry.
     pub under_way: usize,
-    /// The limit on writes in flight. As many again are reserved for namespaces with few writes in flight.
+    /// How many writes are passed to the API client at a time. As many again are reserved for namespaces with few writes.
+    /// The client's permits for events decide how many of them are in flight.
     pub concurrency: usize,
     /// How long the remaining events may take to be written at shutdown.
     pub flush: Duration,
