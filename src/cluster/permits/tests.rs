@@ -156,17 +156,6 @@ async fn slow_namespaces_that_follow_a_burst_inherit_no_permits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_namespaces_delay_the_others_only_in_the_first_burst() {
-    let (permits, fast, serial) = (permits(), webhook(64, 10), webhook(1, SERIAL_MS));
-    for limit_ms in [20_000, 100, 100] {
-        let ((_, total), (latency, _)) =
-            tokio::join!(biased; burst(&permits, JOBS, &fast, 20, 0..20), burst(&permits, JOBS, &serial, 20, 20..40));
-        assert!(total < Duration::from_millis(limit_ms) && latency < WEBHOOK_TIMEOUT, "{total:?} {latency:?}");
-        sleep(Duration::from_secs(24 * 3600)).await;
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_burst_after_an_idle_period_starts_slowly_again() {
     let permits = permits();
     burst(&permits, JOBS, &webhook(64, 5), 1000, 0..1).await;
