@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: 90
     strategy:
       fail-fast: false
-      # The stages node and volcano are left out, because these runners have cgroup v2. A test checks that no other is.
+      # The stages node, upstream and volcano are left out, because these runners have cgroup v2. A test checks that no other is.
       matrix:
         include:
           - {name: lints, script: run, stages: fmt scripts web manifests deny advisories clippy clippy-image docs semver}

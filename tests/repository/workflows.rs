@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-const NEED_CGROUP_V1: [&str; 2] = ["node", "volcano"];
+const NEED_CGROUP_V1: [&str; 3] = ["node", "upstream", "volcano"];
 
 #[test]
 fn the_jobs_run_every_stage_that_their_runners_can() {

@@ -2,6 +2,9 @@ apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 containerRuntimeEndpoint: unix:///run/containerd/containerd.sock
 cgroupDriver: cgroupfs
+# The newer API server has this on by default.
+featureGates:
+  ContainerRestartRules: true
 authentication:
   x509:
     clientCAFile: /run/ca.crt

@@ -1,0 +1,68 @@
+// Package upstream selects Kubernetes' own e2e specs of the controllers that this project replaces.
+// `.ci/full upstream` runs them.
+package upstream
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/types"
+	"github.com/onsi/gomega"
+	_ "k8s.io/kubernetes/test/e2e/apps" // Registers the specs.
+	"k8s.io/kubernetes/test/e2e/framework"
+	"k8s.io/kubernetes/test/utils/image"
+)
+
+const focus = `\[sig-apps\] (Job|CronJob|TTLAfterFinished) `
+
+// The specs that do not run, each by a part of its name, with the reason.
+var leftOut = map[string]string{
+	"should compile a Workload and PodGroup for a gang-scheduled Job": needsWorkloadWithJob,
+	"should create Workload and PodGroup for gang-eligible Job":       needsWorkloadWithJob,
+	"should propagate an elastic gang minCount change":                needsWorkloadWithJob,
+}
+
+const needsWorkloadWithJob = "the alpha feature gate WorkloadWithJob is off, and this controller does not implement it"
+
+func TestMain(m *testing.M) {
+	framework.RegisterCommonFlags(flag.CommandLine)
+	framework.RegisterClusterFlags(flag.CommandLine)
+	flag.Parse()
+	if framework.TestContext.ListImages {
+		fmt.Println(image.GetE2EImage(image.BusyBox))
+		fmt.Println(image.GetE2EImage(image.Pause))
+		return
+	}
+	framework.AfterReadingAllFlags(&framework.TestContext)
+	os.Exit(m.Run())
+}
+
+func TestSpecs(t *testing.T) {
+	suite, reporter := ginkgo.GinkgoConfiguration()
+	if len(suite.FocusStrings) == 0 {
+		suite.FocusStrings = []string{focus}
+	}
+	for name := range leftOut {
+		suite.SkipStrings = append(suite.SkipStrings, regexp.QuoteMeta(name))
+	}
+	gomega.RegisterFailHandler(ginkgo.Fail)
+	ginkgo.RunSpecs(t, "upstream", suite, reporter)
+}
+
+// Ginkgo itself accepts a spec that skips itself, and a selection of none.
+var _ = ginkgo.ReportAfterSuite("every selected spec has passed", func(report ginkgo.Report) {
+	for name, reason := range leftOut {
+		fmt.Printf("left out: %s (%s)\n", name, reason)
+	}
+	selected := report.PreRunStats.SpecsThatWillRun
+	passed := report.SpecReports.WithLeafNodeType(types.NodeTypeIt).CountWithState(types.SpecStatePassed)
+	summary := fmt.Sprintf("%d of %d selected specs passed", passed, selected)
+	if passed == 0 || passed < selected {
+		ginkgo.Fail(summary)
+	}
+	ginkgo.AddReportEntry(summary)
+})
