@@ -156,9 +156,9 @@ impl Visit<'_> {
         let mut request = self.request.lock();
         if request.is_none() {
             let Some(scheduler) = scheduler_name(&job.spec.template.json) else { return wanted };
-            let demand = Demand { group: self.group, pods: wanted };
+            let demand = Demand { group: self.group, pods: wanted, is_first: job.status.uncounted.is_none() };
             let allowed = self.queue.change(|state, now| state.take_turn(self.key, &scheduler, demand, now));
-            let awaits_first_turn = allowed == 0 && job.status.uncounted.is_none();
+            let awaits_first_turn = allowed == 0 && demand.is_first;
             let unstarted_since = job.creation_time.filter(|_| awaits_first_turn);
             *request = Some(Request { scheduler, wanted, allowed, created: 0, unstarted_since });
         }
@@ -207,7 +207,8 @@ impl Drop for Visit<'_> {
             }
             if request.left_over() > 0 {
                 let since = request.unstarted_since.unwrap_or_else(|| self.queue.clock.wall());
-                let demand = Demand { group: self.group, pods: request.left_over() };
+                let is_first = request.unstarted_since.is_some();
+                let demand = Demand { group: self.group, pods: request.left_over(), is_first };
                 state.wait(self.key, &request.scheduler, demand, since, now);
             }
         });

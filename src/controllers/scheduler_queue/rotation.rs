@@ -15,6 +15,8 @@ use crate::model::{ByGroup, ObjectKey, RequestGroup, WallTime};
 pub(super) struct Demand {
     pub(super) group: RequestGroup,
     pub(super) pods: usize,
+    /// Whether the Job has had no turn yet.
+    pub(super) is_first: bool,
 }
 
 /// Identifies a waiting Job. It keeps the group, which an edit of the CronJob can change meanwhile.

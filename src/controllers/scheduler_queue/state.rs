@@ -58,6 +58,8 @@ struct Turn {
     began: Instant,
     /// The Pods that the Job may still create.
     pods: usize,
+    /// What the floor was charged besides those. It is returned if the turn creates no Pod.
+    start_cost: usize,
 }
 
 struct UnhandledPod {
@@ -133,7 +135,7 @@ impl State {
             scheduler.rotation.remove(key, ticket);
         }
         if let Some(turn) = scheduler.turns.remove(key) {
-            scheduler.room.on_unused(turn.pods);
+            scheduler.room.on_unused(turn.pods + turn.start_cost);
             self.turns -= 1;
         }
         self.call_jobs(&name, now);
@@ -145,6 +147,7 @@ impl State {
         let Some(scheduler) = self.schedulers.get_mut(name) else { return };
         let Some(turn) = scheduler.turns.get_mut(job) else { return };
         turn.pods = turn.pods.saturating_sub(1);
+        turn.start_cost = 0;
         let unhandled = UnhandledPod { scheduler: name.clone(), unseen_since: Some(turn.began) };
         if self.pods.insert(pod.clone(), unhandled).is_none() {
             scheduler.unhandled_pods += 1;
@@ -238,8 +241,9 @@ impl Scheduler {
     }
 
     fn begin_turn(&mut self, key: &ObjectKey, demand: Demand, now: Instant) {
-        self.room.on_turn(demand.pods, now);
-        self.turns.insert(key.clone(), Turn { began: now, pods: demand.pods });
+        let start_cost = if demand.is_first { self.room.start_cost(now) } else { 0 };
+        self.room.on_turn(demand.pods + start_cost, now);
+        self.turns.insert(key.clone(), Turn { began: now, pods: demand.pods, start_cost });
     }
 
     fn is_idle(&self, now: Instant) -> bool {

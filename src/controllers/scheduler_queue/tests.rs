@@ -11,7 +11,7 @@ use crate::clock::Clock;
 use crate::model::{ObjectKey, RequestGroup, Uid, WallTime};
 
 fn other(pods: usize) -> Demand {
-    Demand { group: RequestGroup::Other, pods }
+    Demand { group: RequestGroup::Other, pods, is_first: true }
 }
 
 fn time_sensitive(pods: usize) -> Demand {
@@ -81,7 +81,7 @@ impl Model {
         if allowed > 0 {
             self.state.leave(key, now);
         }
-        let left_over = Demand { pods: wanted.pods - allowed, ..wanted };
+        let left_over = Demand { pods: wanted.pods - allowed, is_first: wanted.is_first && allowed == 0, ..wanted };
         if left_over.pods > 0 {
             self.state.wait(key, &self.scheduler, left_over, WallTime::UNIX_EPOCH, now);
         }
@@ -129,14 +129,54 @@ fn a_scheduler_of_any_speed_is_kept_busy_with_a_short_queue_also_behind_a_slow_w
 }
 
 #[test]
-fn a_scheduler_that_handles_nothing_gets_twenty_pods_a_second() {
-    for (jobs, pods) in [(2000, 1), (1, 5000)] {
+fn a_scheduler_that_handles_nothing_gets_twenty_pods_or_ten_jobs_a_second() {
+    // In the first three seconds, it gets twenty Jobs.
+    for (jobs, pods, expected) in [(2000, 1, 630..=635), (1, 5000, 1200..=1225)] {
         let mut model = Model::new(u64::MAX, 5);
         model.add_jobs("busy", jobs, pods);
         assert_eq!(model.created.len(), 50);
         let created = model.pass(60);
-        assert!((1200..=1225).contains(&created), "{jobs} Jobs: {created}");
+        assert!(expected.contains(&created), "{jobs} Jobs: {created}");
     }
+}
+
+#[test]
+fn a_scheduler_that_slows_down_to_half_the_floor_keeps_a_short_queue() {
+    let mut model = Model::new(20, 5);
+    model.add_jobs("busy", 3000, 1);
+    model.pass(10);
+    model.period_ms = 100;
+    assert!(model.pass(60) >= 600);
+    assert!(model.longest_queue <= 70, "{}", model.longest_queue);
+
+    model.period_ms = 20;
+    model.pass(3);
+    assert!(model.pass(4) >= 195);
+}
+
+#[test]
+fn a_late_watch_does_not_lower_the_floor_at_the_start_of_a_burst() {
+    let mut model = Model::new(20, 2000);
+    for _ in 0..2 {
+        model.add_jobs("busy", 200, 1);
+        assert_eq!(model.pass(2), 40);
+        model.pass(60);
+    }
+}
+
+/// As under a quota, which rejects the create.
+#[test]
+fn first_turns_that_create_no_pod_leave_the_floor_to_the_others() {
+    let mut model = Model::new(u64::MAX, 5);
+    model.add_jobs("busy", 150, 1);
+    model.pass(8);
+    let (key, now) = (ObjectKey::new("rejected", "job"), model.now());
+    for _ in 0..100 {
+        assert_eq!(model.state.take_turn(&key, &model.scheduler, other(1), now), 1);
+        model.state.leave(&key, now);
+    }
+    model.add_jobs("later", 100, 1);
+    assert_eq!(model.created.len(), 160);
 }
 
 #[test]

@@ -124,13 +124,13 @@ async fn with_the_wait_turned_off_the_scheduler_gets_all_pods_at_once() {
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn without_a_scheduler_twenty_pods_are_created_a_second() {
-    for (jobs, parallelism) in [(300, 1), (1, 300)] {
+async fn without_a_scheduler_twenty_pods_or_ten_jobs_start_a_second() {
+    for (jobs, parallelism, after_ten_seconds, rest_s) in [(300, 1, 170..=190, 14), (1, 300, 230..=275, 4)] {
         let world = World::new();
         create_jobs(&world, "default", jobs, json!({"parallelism": parallelism}), json!({})).await;
         world.pass(10).await;
-        assert!((230..=275).contains(&pod_creates(&world)), "{jobs} Jobs: {}", pod_creates(&world));
-        world.pass(4).await;
+        assert!(after_ten_seconds.contains(&pod_creates(&world)), "{jobs} Jobs: {}", pod_creates(&world));
+        world.pass(rest_s).await;
         assert_eq!(pod_creates(&world), 300);
         world.end().await;
     }
@@ -164,7 +164,7 @@ async fn pods_of_another_scheduler_and_gated_pods_take_no_room() {
     assert_eq!(scheduler.handled("default"), 200);
     drop(scheduler);
 
-    world.pass(5).await;
+    world.pass(7).await;
     create_jobs(&world, "gated", 200, json!({}), json!({"schedulingGates": [{"name": "example.com/queue"}]})).await;
     world.pass(1).await;
     assert_eq!(pod_creates(&world), 600);
@@ -231,7 +231,7 @@ async fn a_job_spends_no_time_limit_and_no_status_write_while_it_waits() {
     let counted = Fault::new(Action::Delay(Duration::ZERO)).on(Verb::Patch).subresource(Subresource::Status);
     world.sandbox.faults().install(counted.name("last"));
     world.create("last", json!({"activeDeadlineSeconds": 5})).await;
-    world.pass(10).await;
+    world.pass(20).await;
     assert_eq!((world.pods_of("last").await.len(), world.sandbox.faults().hits()), (0, 0));
     world.pass(4).await;
     assert_eq!((world.numbers("last")[0], world.conditions("last")), (1, Vec::new()));
@@ -290,7 +290,7 @@ async fn a_job_that_waits_keeps_its_place_across_a_restart() {
         world.create(name, json!({})).await;
     }
     world.restart().await;
-    world.pass(6).await;
+    world.pass(9).await;
     let pods = world.all_pods().await;
     assert!(pods.len() > 240 && !pods.iter().any(|pod| name_of(pod).contains("later")), "{} Pods", pods.len());
     world.end().await;
