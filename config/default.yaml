@@ -45,7 +45,7 @@ controllers:
   runHistory: true
   # Store the termination messages of failed containers in the run history. They may hold secrets, which anyone who can read the CronJob would see
   storeTerminationMessages: false
-  # Let the Job controller create Pods only as fast as their scheduler takes them, and at least 20 a second, so that a burst does not fill the scheduler's queue
+  # Let the Job controller create Pods only as fast as their scheduler takes them, and at least 10 a second, so that a burst does not fill the scheduler's queue
   waitForScheduler: true
 # Feature gates, as comma-separated NAME=true|false pairs
 featureGates: {}

@@ -36,7 +36,7 @@ pub(crate) struct RunFlags {
     #[arg(long, value_name = "WHICH", value_enum, default_value = "labelled", help_heading = "Controllers")]
     observe: Observed,
 
-    /// Let the Job controller create Pods only as fast as their scheduler takes them, and at least 20 a second, so that
+    /// Let the Job controller create Pods only as fast as their scheduler takes them, and at least 10 a second, so that
     /// a burst does not fill the scheduler's queue.
     #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1)]
     #[arg(require_equals = true, action = ArgAction::Set, help_heading = "Controllers")]
