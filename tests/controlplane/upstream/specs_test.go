@@ -43,9 +43,7 @@ func TestMain(m *testing.M) {
 
 func TestSpecs(t *testing.T) {
 	suite, reporter := ginkgo.GinkgoConfiguration()
-	if len(suite.FocusStrings) == 0 {
-		suite.FocusStrings = []string{focus}
-	}
+	suite.FocusStrings = []string{focus}
 	for name := range leftOut {
 		suite.SkipStrings = append(suite.SkipStrings, regexp.QuoteMeta(name))
 	}
