@@ -15,7 +15,7 @@ use crate::model::{ByGroup, ObjectKey, RequestGroup, WallTime};
 pub(super) struct Demand {
     pub(super) group: RequestGroup,
     pub(super) pods: usize,
-    /// Whether the Job has had no turn yet.
+    /// Whether this is the first turn of a Job without a status. A Job that was suspended already has one.
     pub(super) is_first: bool,
 }
 
