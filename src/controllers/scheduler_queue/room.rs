@@ -17,9 +17,6 @@ pub(super) const FLOOR_PERIOD: Duration = Duration::from_millis(50);
 const FLOOR_BURST: u32 = 50;
 /// A turn whose Pods do not exist after this time is *stalled*: it waits for something other than the scheduler.
 pub(super) const STALLED_AFTER: Duration = Duration::from_secs(2);
-/// How long a scheduler must seem slower than the floor before it counts as slow. Behind a late watch every scheduler
-/// seems so at first, and only the floor keeps it busy.
-const SLOW_AFTER: Duration = STALLED_AFTER.saturating_add(RECENT);
 
 /// The room of one scheduler.
 #[derive(Default)]
@@ -30,8 +27,6 @@ pub(super) struct Room {
     transit: Duration,
     /// When the floor allows the next Pod.
     floor_at: Option<Instant>,
-    /// When a Job's first turn last found the scheduler as fast as the floor, or the floor unused.
-    kept_up_at: Option<Instant>,
 }
 
 impl Room {
@@ -49,18 +44,6 @@ impl Room {
     pub(super) fn for_next_turn(&mut self, counted: usize, now: Instant) -> usize {
         let (limit, floor) = (self.limit(now), self.saved_floor(now));
         if counted < limit || floor > 0 { limit.max(floor) } else { 0 }
-    }
-
-    /// What a Job's first turn costs the floor, besides its Pods. The built-in controller needs two requests to start a
-    /// Job, so a scheduler that is slower than the floor would otherwise get twice as many Jobs from us.
-    pub(super) fn start_cost(&mut self, now: Instant) -> usize {
-        self.forget_old(now);
-        let keeps_up = floor_time(self.handled.len()) >= RECENT;
-        if keeps_up || self.is_at_rest(now) {
-            self.kept_up_at = Some(now);
-        }
-        let is_slow = self.kept_up_at.is_none_or(|at| at + SLOW_AFTER <= now);
-        usize::from(is_slow)
     }
 
     /// Charges a turn to the floor. Turns that the limit has allowed leave no debt beyond the last one.

@@ -1,7 +1,8 @@
 //! Which Jobs wait, which have a turn, and which of their Pods a scheduler has yet to handle. It does no I/O and reads
 //! no clock. Every change ends by handing out the turns for which there is room.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +15,9 @@ use crate::model::{ObjectKey, Uid, WallTime};
 
 /// How long an unhandled Pod counts. Pods that their scheduler never handles thus slow the others only briefly.
 const COUNTED_FOR: Duration = Duration::from_secs(10);
+/// A Pod that is unhandled this long after its turn began is *overdue*. Until then, the watch may only be late, and
+/// nothing but the floor keeps the scheduler busy at the start of a burst.
+const OVERDUE_AFTER: Duration = Duration::from_secs(3);
 /// A namespace with this many stalled turns gets no more. Behind a webhook that hangs, its Jobs would otherwise collect
 /// turns, and flood the scheduler afterwards. The client sends no more creates than this to such a webhook.
 const MOST_STALLED: usize = 4;
@@ -51,7 +55,8 @@ struct Scheduler {
     rotation: Rotation,
     tickets: FxHashMap<ObjectKey, Ticket>,
     turns: FxHashMap<ObjectKey, Turn>,
-    unhandled_pods: usize,
+    /// Ordered by when their turns began.
+    unhandled_pods: BTreeSet<(Instant, Uid)>,
 }
 
 struct Turn {
@@ -64,8 +69,9 @@ struct Turn {
 
 struct UnhandledPod {
     scheduler: Arc<str>,
-    /// When its turn began, until the watch shows the Pod.
-    unseen_since: Option<Instant>,
+    turn_began: Instant,
+    /// Whether the watch has shown the Pod.
+    is_seen: bool,
 }
 
 /// The turns of one scheduler, summed up at one time.
@@ -148,9 +154,9 @@ impl State {
         let Some(turn) = scheduler.turns.get_mut(job) else { return };
         turn.pods = turn.pods.saturating_sub(1);
         turn.start_cost = 0;
-        let unhandled = UnhandledPod { scheduler: name.clone(), unseen_since: Some(turn.began) };
-        if self.pods.insert(pod.clone(), unhandled).is_none() {
-            scheduler.unhandled_pods += 1;
+        if let Entry::Vacant(entry) = self.pods.entry(pod.clone()) {
+            entry.insert(UnhandledPod { scheduler: name.clone(), turn_began: turn.began, is_seen: false });
+            scheduler.unhandled_pods.insert((turn.began, pod.clone()));
         }
         self.expiries.push_back((now + COUNTED_FOR, pod.clone()));
     }
@@ -159,8 +165,9 @@ impl State {
         let Some(pod) = self.pods.get_mut(uid) else { return };
         let name = pod.scheduler.clone();
         let Some(scheduler) = self.schedulers.get_mut(&name) else { return };
-        if let Some(since) = pod.unseen_since.take() {
-            scheduler.room.on_seen(now.saturating_duration_since(since));
+        if !pod.is_seen {
+            pod.is_seen = true;
+            scheduler.room.on_seen(now.saturating_duration_since(pod.turn_began));
         }
         if shown == PodState::Handled {
             scheduler.room.on_handled(now);
@@ -216,7 +223,7 @@ impl State {
     fn forget_pod(&mut self, uid: &Uid) {
         let Some(pod) = self.pods.remove(uid) else { return };
         if let Some(scheduler) = self.schedulers.get_mut(&pod.scheduler) {
-            scheduler.unhandled_pods -= 1;
+            scheduler.unhandled_pods.remove(&(pod.turn_began, uid.clone()));
         }
     }
 
@@ -228,7 +235,8 @@ impl State {
 
 impl Scheduler {
     fn load(&self, now: Instant) -> Load {
-        let mut load = Load { counted: self.unhandled_pods, stalled_turns: FxHashMap::default(), all_stalled_turns: 0 };
+        let mut load =
+            Load { counted: self.unhandled_pods.len(), stalled_turns: FxHashMap::default(), all_stalled_turns: 0 };
         for (key, turn) in self.turns.iter().filter(|(_, turn)| turn.pods > 0) {
             if now < turn.began + STALLED_AFTER {
                 load.counted += turn.pods;
@@ -240,13 +248,19 @@ impl Scheduler {
         load
     }
 
+    fn has_overdue_pod(&self, now: Instant) -> bool {
+        self.unhandled_pods.first().is_some_and(|(turn_began, _)| *turn_began + OVERDUE_AFTER <= now)
+    }
+
     fn begin_turn(&mut self, key: &ObjectKey, demand: Demand, now: Instant) {
-        let start_cost = if demand.is_first { self.room.start_cost(now) } else { 0 };
+        // The built-in controller needs two requests to start a Job. Without this cost, a scheduler that is behind
+        // would get twice as many Jobs from us.
+        let start_cost = usize::from(demand.is_first && self.has_overdue_pod(now));
         self.room.on_turn(demand.pods + start_cost, now);
         self.turns.insert(key.clone(), Turn { began: now, pods: demand.pods, start_cost });
     }
 
     fn is_idle(&self, now: Instant) -> bool {
-        self.tickets.is_empty() && self.turns.is_empty() && self.unhandled_pods == 0 && self.room.is_at_rest(now)
+        self.tickets.is_empty() && self.turns.is_empty() && self.unhandled_pods.is_empty() && self.room.is_at_rest(now)
     }
 }

@@ -154,6 +154,19 @@ fn a_scheduler_that_slows_down_to_half_the_floor_keeps_a_short_queue() {
     assert!(model.pass(4) >= 195);
 }
 
+/// As behind a saturated API server. In every other second, it is faster than the floor.
+#[test]
+fn a_scheduler_that_is_slower_than_the_floor_only_on_average_keeps_a_short_queue() {
+    let mut model = Model::new(20, 5);
+    model.add_jobs("busy", 3000, 1);
+    for period_ms in [40, 200].repeat(60) {
+        model.period_ms = period_ms;
+        model.pass(1);
+        assert!(model.longest_queue <= 70, "{} after {} ms", model.longest_queue, model.now_ms);
+    }
+    assert!(model.created.len() >= 15 * 120);
+}
+
 #[test]
 fn a_late_watch_does_not_lower_the_floor_at_the_start_of_a_burst() {
     let mut model = Model::new(20, 2000);
@@ -272,7 +285,7 @@ fn pods_that_the_scheduler_never_handles_slow_the_others_for_ten_seconds() {
     model.add_jobs("gang", 40, 1);
     model.at_scheduler.clear();
     model.add_jobs("busy", 2000, 1);
-    assert!((180..=200).contains(&model.pass(9)));
+    assert!((115..=125).contains(&model.pass(9)));
     model.pass(2);
     assert!(model.pass(4) >= 195);
 }
