@@ -98,10 +98,14 @@ impl Rotation {
         self.update(&key.namespace, |namespace| namespace.lists[ticket.group].jobs.remove(&ticket.arrival));
     }
 
-    /// Removes the next Job of a namespace that `is_served`. Returns it with its demand, cut to `most_pods`.
-    pub(super) fn pop(&mut self, most_pods: usize, is_served: impl Fn(&str) -> bool) -> Option<(ObjectKey, Demand)> {
+    /// Removes the next Job of a namespace and group that `is_served`. Returns it with its demand, cut to `most_pods`.
+    pub(super) fn pop(
+        &mut self,
+        most_pods: usize,
+        is_served: impl Fn(&str, RequestGroup) -> bool,
+    ) -> Option<(ObjectKey, Demand)> {
         let firsts = RequestGroup::ALL.map(|group| {
-            let (position, name) = self.groups[group].order.iter().find(|(_, name)| is_served(name))?;
+            let (position, name) = self.groups[group].order.iter().find(|(_, name)| is_served(name, group))?;
             Some((group, *position, name.clone()))
         });
         // Only such turns count, so a group saves up no claim while it is idle or new namespaces overtake it.

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::room::{Room, STALLED_AFTER};
 use super::rotation::{Demand, Rotation, Ticket};
-use crate::model::{ObjectKey, Uid, WallTime};
+use crate::model::{ByGroup, ObjectKey, RequestGroup, Uid, WallTime};
 
 /// How long an unhandled Pod counts. Pods that their scheduler never handles thus slow the others only briefly.
 const COUNTED_FOR: Duration = Duration::from_secs(10);
@@ -60,6 +60,7 @@ struct Scheduler {
 }
 
 struct Turn {
+    group: RequestGroup,
     began: Instant,
     /// The Pods that the Job may still create.
     pods: usize,
@@ -78,14 +79,17 @@ struct UnhandledPod {
 struct Load {
     /// The Pods that are unhandled, or whose turn is not stalled.
     counted: usize,
-    stalled_turns: FxHashMap<Arc<str>, usize>,
+    stalled_turns: FxHashMap<Arc<str>, ByGroup<usize>>,
     all_stalled_turns: usize,
 }
 
 impl Load {
-    fn serves(&self, namespace: &str) -> bool {
-        let has_room = |turns: &usize| *turns < MOST_STALLED && self.all_stalled_turns < MOST_STALLED_IN_ALL;
-        self.stalled_turns.get(namespace).is_none_or(has_room)
+    /// A group without a stalled turn is always served. Behind a busy API server, a namespace's time-sensitive Jobs
+    /// would otherwise wait until the Pods of its other Jobs exist.
+    fn serves(&self, namespace: &str, group: RequestGroup) -> bool {
+        let Some(stalled) = self.stalled_turns.get(namespace) else { return true };
+        let has_room = stalled.values().sum::<usize>() < MOST_STALLED && self.all_stalled_turns < MOST_STALLED_IN_ALL;
+        has_room || stalled[group] == 0
     }
 }
 
@@ -113,7 +117,7 @@ impl State {
         }
         let load = scheduler.load(now);
         let pods = scheduler.room.for_next_turn(load.counted, now).min(demand.pods);
-        if pods == 0 || !load.serves(&key.namespace) {
+        if pods == 0 || !load.serves(&key.namespace, demand.group) {
             return 0;
         }
         scheduler.begin_turn(key, Demand { pods, ..demand }, now);
@@ -195,7 +199,7 @@ impl State {
             if most_pods == 0 {
                 return;
             }
-            let Some((key, demand)) = scheduler.rotation.pop(most_pods, |namespace| load.serves(namespace)) else {
+            let Some((key, demand)) = scheduler.rotation.pop(most_pods, |name, group| load.serves(name, group)) else {
                 return;
             };
             scheduler.tickets.remove(&key);
@@ -241,7 +245,7 @@ impl Scheduler {
             if now < turn.began + STALLED_AFTER {
                 load.counted += turn.pods;
             } else {
-                *load.stalled_turns.entry(key.namespace.clone()).or_default() += 1;
+                load.stalled_turns.entry(key.namespace.clone()).or_default()[turn.group] += 1;
                 load.all_stalled_turns += 1;
             }
         }
@@ -257,7 +261,7 @@ impl Scheduler {
         // would get twice as many Jobs from us.
         let start_cost = usize::from(demand.is_first && self.has_overdue_pod(now));
         self.room.on_turn(demand.pods + start_cost, now);
-        self.turns.insert(key.clone(), Turn { began: now, pods: demand.pods, start_cost });
+        self.turns.insert(key.clone(), Turn { group: demand.group, began: now, pods: demand.pods, start_cost });
     }
 
     fn is_idle(&self, now: Instant) -> bool {

@@ -280,6 +280,27 @@ fn hundreds_of_stalled_namespaces_get_one_turn_each_and_keep_no_other_from_its_o
 }
 
 #[test]
+fn the_stalled_turns_of_one_group_leave_the_other_group_of_their_namespace_one_turn() {
+    for (stalled, later) in [(other(1), time_sensitive(1)), (time_sensitive(1), other(1))] {
+        let (mut state, start) = (State::default(), Clock::system().mono());
+        let scheduler: Arc<str> = "default-scheduler".into();
+        let key = |number: usize| ObjectKey::new("mixed", number.to_string());
+        let after = |seconds| start + Duration::from_secs(seconds);
+        for number in 0..4 {
+            assert_eq!(state.take_turn(&key(number), &scheduler, stalled, start), 1);
+        }
+        state.wait(&key(4), &scheduler, stalled, WallTime::UNIX_EPOCH, after(3));
+        state.wait(&key(5), &scheduler, later, WallTime::UNIX_EPOCH, after(3));
+        assert_eq!(state.take_called(), [key(5)]);
+
+        // That turn stalls too, as behind a webhook that hangs.
+        assert_eq!(state.take_turn(&key(6), &scheduler, later, after(6)), 0);
+        state.leave(&key(5), after(6));
+        assert_eq!(state.take_turn(&key(6), &scheduler, later, after(6)), 1);
+    }
+}
+
+#[test]
 fn pods_that_the_scheduler_never_handles_slow_the_others_for_ten_seconds() {
     let mut model = Model::new(20, 5);
     model.add_jobs("gang", 40, 1);
