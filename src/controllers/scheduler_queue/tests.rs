@@ -280,7 +280,7 @@ fn hundreds_of_stalled_namespaces_get_one_turn_each_and_keep_no_other_from_its_o
 }
 
 #[test]
-fn the_stalled_turns_of_one_group_leave_the_other_group_of_their_namespace_one_turn() {
+fn the_other_group_of_a_stalled_namespace_is_served_until_a_turn_of_its_own_stalls() {
     for (stalled, later) in [(other(1), time_sensitive(1)), (time_sensitive(1), other(1))] {
         let (mut state, start) = (State::default(), Clock::system().mono());
         let scheduler: Arc<str> = "default-scheduler".into();
