@@ -18,10 +18,11 @@ const COUNTED_FOR: Duration = Duration::from_secs(10);
 /// A Pod that is unhandled this long after its turn began is *overdue*. Until then, the watch may only be late, and
 /// nothing but the floor keeps the scheduler busy at the start of a burst.
 const OVERDUE_AFTER: Duration = Duration::from_secs(3);
-/// A namespace with this many stalled turns gets no more. Behind a webhook that hangs, its Jobs would otherwise collect
-/// turns, and flood the scheduler afterwards. The client sends no more creates than this to such a webhook.
+/// With this many stalled turns in a namespace, its groups that have one get no more. Behind a webhook that hangs, its
+/// Jobs would otherwise collect turns, and flood the scheduler afterwards. The client sends no more creates than this
+/// to such a webhook.
 const MOST_STALLED: usize = 4;
-/// With this many stalled turns in all, a namespace that has one gets no more. Behind a busy API server, hundreds of
+/// With this many stalled turns in all, the same holds in every namespace. Behind a busy API server, hundreds of
 /// namespaces would otherwise collect four each, and flood the scheduler together.
 const MOST_STALLED_IN_ALL: usize = 128;
 
