@@ -247,14 +247,15 @@ fn the_cronjobs_that_releases_have_written_are_read_and_written_without_loss() {
 }
 
 #[test]
-fn the_histories_of_release_0_8_are_read_and_written_without_loss() {
+fn the_histories_of_releases_0_8_and_0_9_are_read_and_written_without_loss() {
     #[derive(serde::Deserialize)]
     struct Line {
         history: Box<serde_json::value::RawValue>,
     }
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/histories/0.8.0-histories.jsonl");
-    let lines = std::fs::read_to_string(path).unwrap();
-    assert_eq!(lines.lines().count(), 5);
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/histories");
+    let read = |release| std::fs::read_to_string(format!("{folder}/{release}-histories.jsonl")).unwrap();
+    let lines = read("0.8.0") + &read("0.9.0");
+    assert_eq!(lines.lines().count(), 5 + 5);
     for line in lines.lines() {
         let Line { history } = serde_json::from_str(line).unwrap();
         let fields: serde_json::Value = history.get().parse().unwrap();
