@@ -35,8 +35,9 @@ pub struct ControllerArgs {
 
     /// Number of CronJobs that each controller reconciles concurrently; 1 to 4096.
     ///
-    /// Reconciles that only have results left to record do not count. With 96 or more, nor do most runs that
-    /// can wait for their create.
+    /// A CronJob stops counting once it only has results left to record. With a value of 96 or more, it usually also
+    /// stops counting while the request for its Job is queued, unless it is time-sensitive, as when it runs every
+    /// minute. Raising the value does not create Jobs faster. See docs/operate/bursts.md.
     #[arg(long, value_name = "N", default_value = "256", value_parser = parse_syncs, visible_alias = "worker-threads-for-cronjob")]
     pub concurrent_cron_job_syncs: usize,
 
