@@ -67,6 +67,8 @@ pub struct Memory {
     /// The Pods that consecutive turns at the scheduler have created without a failure. The slow start goes on from
     /// there.
     pub(super) created_in_turns: usize,
+    /// How many Pods the Job is known to have had, whether or not they still exist.
+    pods_so_far: usize,
     /// Whether the caches can be relied on for this Job.
     cache_state: CacheState,
     /// When this process became the leader. Until then, another process may have worked on a Job that looks untouched
@@ -193,8 +195,20 @@ impl Memory {
         }
     }
 
+    /// Records the Job's Pods as a reconcile has found them, which includes those of a previous leader.
+    pub(super) fn on_pods_found(&mut self, pods: &[Arc<Pod>]) {
+        self.pods_so_far = self.pods_so_far.max(pods.len());
+    }
+
+    /// Whether any Pod that the Job has had is missing from `pods`, or is being deleted.
+    pub(super) fn has_lost_a_pod(&self, pods: &[Arc<Pod>]) -> bool {
+        let remaining = pods.iter().filter(|pod| !pod.deleting()).count();
+        remaining < self.pods_so_far
+    }
+
     /// Records that a create request returned `pod`.
     pub(super) fn on_pod_created(&mut self, pod: Arc<Pod>, now: WallTime) {
+        self.pods_so_far += 1;
         self.pods.insert(pod.uid.clone(), OwnPod { pod: Some(pod), supersedes: None, since: now });
     }
 

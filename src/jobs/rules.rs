@@ -5,7 +5,7 @@
 //! [`Rule`] is public and exhaustive, so some rules have no variant: `status-fits-server` ([`super::fallback`]),
 //! `unsupported-field-warns`, `success-before-deadline`, `leftover-pods-deleted`, `ready-when-sent`,
 //! `finalizer-rejection-warns`, `finished-in-one-write`, `ending-pod-awaited`, `last-pod-at-once`,
-//! `starts-when-sent` and `pods-wait-for-scheduler`.
+//! `starts-when-sent`, `pods-wait-for-scheduler` and `replacement-asks-server`.
 //!
 //! Each entry below has the variant, the rule's name and the variant's documentation.
 //! In the names, a "verdict" is the outcome of a Job or Pod, and to "free" a Pod is to remove its tracking finalizer.

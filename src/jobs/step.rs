@@ -122,6 +122,8 @@ enum Stage {
     UntrackSurplus(Vec<Arc<Pod>>),
     /// Delete the Pods of the preceding `UntrackSurplus`.
     DeleteSurplus(Vec<Arc<Pod>>),
+    /// Read the Job, to confirm that it still exists before a deleted Pod is replaced.
+    ConfirmJob,
     /// Create the next batch of Pods.
     Create,
     /// Check whether the Job has reached its completions, and otherwise update its Suspended condition.
@@ -149,6 +151,7 @@ enum Task {
     DeleteActive(Arc<Pod>),
     UntrackSurplus(Arc<Pod>),
     DeleteSurplus(Arc<Pod>),
+    ConfirmJob,
     Create(PodAdditions),
     Record,
     Untrack(Arc<Pod>),
@@ -284,6 +287,7 @@ impl<'a> Step<'a> {
             Stage::ConfirmOutcome => self.confirm_outcome(),
             Stage::UntrackSurplus(pods) => self.untrack_surplus(pods),
             Stage::DeleteSurplus(pods) => pods.into_iter().map(Task::DeleteSurplus).collect(),
+            Stage::ConfirmJob => vec![Task::ConfirmJob],
             Stage::Create => self.create_batch(),
             Stage::CheckCompletion => self.check_completion(),
             Stage::Record => self.record(),
@@ -308,7 +312,7 @@ impl<'a> Step<'a> {
             Task::UntrackSurplus(pod) | Task::Untrack(pod) => {
                 patch(pod, PodPatch::Untrack { uid: pod.uid.clone(), version: None })
             }
-            Task::LiveJob | Task::ReadJob => Call::GetJob { key: self.base.key.clone() },
+            Task::LiveJob | Task::ReadJob | Task::ConfirmJob => Call::GetJob { key: self.base.key.clone() },
             Task::ListPods => {
                 Call::ListPods { namespace: self.base.key.namespace.clone(), selector: self.base.spec.selector.clone() }
             }
@@ -348,6 +352,7 @@ impl<'a> Step<'a> {
             Task::DeleteActive(pod) => self.on_active_deleted(&pod, answer),
             Task::UntrackSurplus(pod) => self.on_surplus_untracked(&pod, answer),
             Task::DeleteSurplus(pod) => self.on_surplus_deleted(&pod, answer),
+            Task::ConfirmJob => self.on_job_confirmed(answer),
             Task::Create(_) => self.on_created(answer),
             Task::Record => self.on_recorded(answer),
             Task::Untrack(pod) => self.on_untracked(&pod, answer),
@@ -361,6 +366,7 @@ impl<'a> Step<'a> {
         if self.job.status.start_time.is_none() && !self.job.spec.suspend {
             self.job.status.start_time = Some(self.now);
         }
+        self.memory.on_pods_found(&self.pods);
         self.pod_counts = PodCounts::of(&self.job, &self.pods);
         self.job_outcome = decide_outcome(&self.job, &self.pods, &self.pod_counts, self.now);
         self.back_off = self.memory.back_off_with(&self.job, &self.pods, &self.pod_counts, self.now);

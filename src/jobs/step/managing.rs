@@ -9,7 +9,7 @@ use super::super::conditions;
 use super::super::job_outcome::{JobOutcome, is_complete};
 use super::super::manage::{MAX_PODS_PER_STEP, PodPlan, plan};
 use super::super::names::{condition, reason};
-use super::{BATCH_PERIOD, Stage, Step, Task, deleted_of, patched_of, pod_of};
+use super::{BATCH_PERIOD, Stage, Step, Task, deleted_of, job_of, patched_of, pod_of};
 use crate::model::{ApiFailure, ConditionStatus, EventType, Pod, WallTime};
 
 impl Step<'_> {
@@ -34,7 +34,7 @@ impl Step<'_> {
             }
             PodPlan::Create { pods, wait } => {
                 self.to_create = pods.into();
-                (Action::PodsCreated, vec![Stage::Create], wait)
+                (Action::PodsCreated, self.stages_to_create(), wait)
             }
         };
         self.outcome.tally.action = Some(action);
@@ -42,6 +42,35 @@ impl Step<'_> {
             self.requeue_in(wait.max(chrono::TimeDelta::from_std(BATCH_PERIOD).unwrap_or_default()));
         }
         stages
+    }
+
+    /// A deleted Pod may mean that its Job was deleted, and that the watch of Jobs is behind that of Pods. So the Job is
+    /// read first, unless this reconcile has done that already (rule `replacement-asks-server`).
+    fn stages_to_create(&self) -> Vec<Stage> {
+        let has_read_job = self.listed.is_some();
+        if self.memory.has_lost_a_pod(&self.pods) && !has_read_job {
+            return vec![Stage::ConfirmJob, Stage::Create];
+        }
+        vec![Stage::Create]
+    }
+
+    /// Handles the GET of the Job that precedes the replacement of a deleted Pod.
+    pub(super) fn on_job_confirmed(&mut self, answer: Answer) {
+        let is_deleted = match job_of(answer) {
+            Ok(live) => live.uid != self.base.uid || live.deleting(),
+            Err(failure) if failure.is_not_found() => true,
+            // As after a failed create, the status is still written.
+            Err(failure) => {
+                self.to_create.clear();
+                self.managing_error = Some(StepError::of("reading the Job before replacing a Pod: ", &failure));
+                return;
+            }
+        };
+        // The watch will deliver the deletion, so there is nothing to retry or report.
+        if is_deleted {
+            self.todo.clear();
+            self.outcome.tally.action = Some(Action::Reconciling);
+        }
     }
 
     pub(super) fn on_active_deleted(&mut self, pod: &Pod, answer: Answer) {

@@ -6,6 +6,7 @@ mod core;
 mod cost;
 mod crowd;
 mod deadlines;
+mod deleted;
 mod held;
 mod indexed;
 mod lifecycle;
