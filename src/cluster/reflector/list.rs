@@ -67,12 +67,13 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// After an outage, checks that the server's `resourceVersion` has not gone back, as it does when etcd is restored
     /// from a backup. That causes no error: a watch from the old version stays idle until the server reaches it again,
     /// and misses all changes until then.
+    ///
+    /// A 403 is no error, and leaves `must_confirm_version` set.
     pub(super) async fn confirm_version(&mut self) -> Result<(), ListWatchError> {
         if !self.must_confirm_version {
             return Ok(());
         }
         let body = match self.fetch_page(1, None).await {
-            // With streaming lists, RBAC may allow `watch` but not `list`.
             Err(failure) if failure.code == 403 => return Ok(()),
             result => result.map_err(ListWatchError::from_failure)?,
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::watch::MAX_FAILED_STREAMING_LISTS;
+use super::watch::{MAX_FAILED_STREAMING_LISTS, Watch};
 use super::{Cached, Phase, Reflector, Sink};
 use crate::cluster::metrics::Interruption;
 use crate::model::ApiFailure;
@@ -104,10 +104,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// next call starts the watch.
     async fn list_and_watch(&mut self) -> Result<(), ListWatchError> {
         let watch = match self.version.clone() {
-            Some(version) => {
-                self.confirm_version().await?;
-                self.watch_from(&version).await?
-            }
+            Some(version) => self.resume_from(&version).await?,
             None if self.streaming && self.failed_streaming_lists < MAX_FAILED_STREAMING_LISTS => {
                 self.list_by_stream().await?
             }
@@ -119,6 +116,18 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             }
         };
         self.follow(watch).await
+    }
+
+    /// Opens a watch from `version`, once it is known that etcd has not been restored to an earlier one.
+    async fn resume_from(&mut self, version: &str) -> Result<Watch, ListWatchError> {
+        self.confirm_version().await?;
+        let watch = self.watch_from(version).await?;
+        // If the check is still open, it got 403. A server that is starting forbids everything until it has loaded the
+        // RBAC rules, and the accepted watch shows that it now has. So only a second 403 means that the role allows
+        // `watch` but not `list`, which is enough with streaming lists.
+        self.confirm_version().await?;
+        self.must_confirm_version = false;
+        Ok(watch)
     }
 
     /// Records a failure, prepares the next attempt, and returns the delay before it.

@@ -105,19 +105,13 @@ async fn requests_after_an_outage(version: &str) -> Vec<String> {
     uris
 }
 
-/// Returns the requests after a watch is interrupted at version 10. The version check and the next watch fail with the
-/// given status codes, if any.
-async fn requests_after_an_interruption(version_check_error: Option<u16>, watch_error: Option<u16>) -> Vec<String> {
+/// Returns the requests after a watch is interrupted at version 10, and the next watch fails with `code`.
+async fn requests_after_a_rejected_watch(code: u16) -> Vec<String> {
     let server = Server::default();
     let stream = watch(&server);
-    match version_check_error {
-        Some(code) => server.respond_once(move |_| rejection(code, "", 0)),
-        None => list(&server, "10", &[]),
-    }
-    if let Some(code) = watch_error {
-        server.respond_once(move |_| rejection(code, "", 0));
-        list(&server, "10", &[]);
-    }
+    list(&server, "10", &[]);
+    server.respond_once(move |_| rejection(code, "", 0));
+    list(&server, "10", &[]);
     let _next = watch(&server);
     let rig = Rig::streamed(&server);
     stream.end_of_list("10");
@@ -132,15 +126,57 @@ async fn requests_after_an_interruption(version_check_error: Option<u16>, watch_
     uris
 }
 
+/// Interrupts a watch at version 10. The version check gets 403 and the next watch is accepted, as on a server that is
+/// starting. `script` adds the responses after that. Returns the rig and that watch.
+async fn watching_after_a_forbidden_version_check(script: impl FnOnce(&Server)) -> (Rig, Stream) {
+    let server = Server::default();
+    let first = watch(&server);
+    server.respond_once(|_| rejection(403, "Forbidden", 0));
+    let second = watch(&server);
+    script(&server);
+    let rig = Rig::streamed(&server);
+    first.end_of_list("10");
+    settle().await;
+    first.cut();
+    for _ in 0..5 {
+        settle().await;
+        advance(PAUSE).await;
+    }
+    (rig, second)
+}
+
 #[tokio::test(start_paused = true)]
-async fn the_watch_resumes_if_the_version_check_is_forbidden() {
-    assert_eq!(requests_after_an_interruption(Some(403), None).await, [STREAM, VERSION_CHECK, &watch_from("10")]);
+async fn a_restore_is_detected_after_a_starting_server_has_forbidden_the_version_check() {
+    let (rig, _watch) = watching_after_a_forbidden_version_check(|server| list(server, "4", &[])).await;
+    assert_eq!(rig.uris().await, [STREAM, VERSION_CHECK, &watch_from("10"), VERSION_CHECK, STREAM]);
+    rig.finish().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_watch_goes_on_if_the_repeated_version_check_finds_no_restore() {
+    let (rig, stream) = watching_after_a_forbidden_version_check(|server| list(server, "12", &[])).await;
+    stream.frame("ADDED", &thing("a", "11"));
+    assert_eq!(rig.changes().await, ["synced", "add a/ua@11"]);
+    assert_eq!(rig.uris().await, [STREAM, VERSION_CHECK, &watch_from("10"), VERSION_CHECK]);
+    rig.finish().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_role_that_may_only_watch_gets_no_relist_and_no_third_version_check() {
+    let forbid = |server: &Server| server.respond_once(|_| rejection(403, "Forbidden", 0));
+    let (rig, stream) = watching_after_a_forbidden_version_check(forbid).await;
+    stream.frame("ADDED", &thing("a", "11"));
+    assert_eq!(rig.changes().await, ["synced", "add a/ua@11"]);
+    assert!(!rig.health.is_forbidden());
+    drop(stream);
+    assert_eq!(rig.uris().await, [STREAM, VERSION_CHECK, &watch_from("10"), VERSION_CHECK, &watch_from("11")]);
+    rig.finish().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_504_from_a_lagging_watch_cache_resumes_without_a_relist() {
     let expected = [STREAM, VERSION_CHECK, &watch_from("10"), VERSION_CHECK, &watch_from("10")];
-    assert_eq!(requests_after_an_interruption(None, Some(504)).await, expected);
+    assert_eq!(requests_after_a_rejected_watch(504).await, expected);
 }
 
 #[tokio::test(start_paused = true)]
