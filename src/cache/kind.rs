@@ -13,7 +13,8 @@ use super::view::project;
 use crate::api::{ACCESS_REVIEWS_PATH, DecodeError, ResourceKind};
 use crate::clock::Clock;
 use crate::cluster::{
-    Cached, Change, Decode, JSON, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions, Store, Variant,
+    Cached, Change, Connection, Decode, JSON, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions, Store,
+    Variant,
 };
 use crate::latest::Latest;
 use crate::util::lock::Mutex;
@@ -27,6 +28,8 @@ const RETRY_DENIED_REVIEW: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub(crate) struct CacheSource {
     pub(crate) client: kube::Client,
+    /// The connection of `client`.
+    pub(crate) connection: Connection,
     pub(crate) clock: Clock,
     pub(crate) seed: u64,
     pub(crate) metrics: ReflectorMetrics,
@@ -194,6 +197,7 @@ impl<T: Cached> Cache<T> {
             sink,
             &source.metrics,
         )
+        .on_connection(source.connection.clone())
         .filling(self.0.store.clone())
         .reporting(status.health.clone(), names.map(|name| source.metrics.for_resource(&name)));
         reflector.variant = watch.variant;

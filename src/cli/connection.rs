@@ -216,7 +216,7 @@ impl Connection {
         };
         let identity =
             if config.auth_info.impersonate.is_some() { RequestIdentity::Configured } else { RequestIdentity::Own };
-        let clients = connect(config, Protocol::default(), Timing::default(), plugin_stderr).await?;
+        let (clients, _connections) = connect(config, Protocol::default(), Timing::default(), plugin_stderr).await?;
         let client = Client {
             kube: clients.requests,
             streams: clients.watches,

@@ -157,7 +157,7 @@ pub(super) async fn execute(
     let timing = election.as_ref().map(|election| election.timing).unwrap_or_default();
     let watch_protocol = run_flags.namespaces.as_ref().map(Namespaces::watch_protocol).unwrap_or_default();
     let connecting = cluster::connect(config, watch_protocol, timing, PluginStderr::ShownIfInteractive);
-    let Some(clients) = stop.run_until_cancelled(connecting).await.transpose()? else { return Ok(()) };
+    let Some((clients, connections)) = stop.run_until_cancelled(connecting).await.transpose()? else { return Ok(()) };
     tracing::info!(version = env!("CARGO_PKG_VERSION"), tzdb = TZDB_VERSION, server = clients.host, "starting");
     let (registry, health, status) = (Registry::new(), Health::default(), Status::new(&clock));
     registry.register_process(&clock, TZDB_VERSION);
@@ -191,7 +191,7 @@ pub(super) async fn execute(
         let (notifier, client) =
             (Notifier::new(&notifications, clock.clone(), setup.seed), setup.clients.requests.clone());
         let run_options = run_flags.options(own_namespace.as_deref(), notifier.clone());
-        let manager = Manager::with_run_options(setup, options, run_options, &selected);
+        let manager = Manager::on_connections(setup, Some(connections), options, run_options, &selected);
         add_status_lines(&status, &manager, &selected);
         if let Some(key) = watchdog {
             let leadership = manager.leadership();

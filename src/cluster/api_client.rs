@@ -11,6 +11,7 @@
 //! - Every failure is an [`ApiFailure`]. Code 0 means that it is unknown whether the request was applied.
 //! - A client with a write gate ([`ApiClient::gated`]) sends writes only while this process holds the leader Lease, and
 //!   stops waiting for the response to a write when the gate closes.
+//! - A [reconnect](Connection) ends the requests in flight with code 0, except for the creates of Pods.
 //! - A request whose [`Ticket`] has a check is checked before each attempt, and is withdrawn if the check fails.
 //! - Dropping a call at any point releases its permit and its slot. The API server may still apply a request that was
 //!   already sent.
@@ -28,8 +29,9 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::api_request::ApiRequest;
+use super::connection::Connection;
 use super::exchange::exchange;
-use super::failure::{lease_timeout_failure, timeout_failure};
+use super::failure::{lease_timeout_failure, reconnect_failure, timeout_failure};
 use super::limit::{Concurrency, Limit};
 use super::metrics::RequestMetrics;
 use super::permits::{Permit, Permits, RequestKind};
@@ -91,6 +93,7 @@ pub struct ApiClient {
 
 struct Inner {
     client: Client,
+    connection: Connection,
     clock: Clock,
     permits: Arc<Permits>,
     slots: Arc<Slots>,
@@ -116,11 +119,25 @@ impl ApiClient {
         metrics: RequestMetrics,
         gate: Option<Validity>,
     ) -> Self {
+        Self::on_connection(client, Connection::default(), clock, options, metrics, gate)
+    }
+
+    /// Like [`Self::gated`], for a `client` whose `connection` the leader checks.
+    pub(crate) fn on_connection(
+        client: Client,
+        connection: Connection,
+        clock: Clock,
+        options: ApiClientOptions,
+        metrics: RequestMetrics,
+        gate: Option<Validity>,
+    ) -> Self {
         let slots = Slots::new(Limit::new(options.concurrency), metrics.lanes.clone());
         let rate = options.rate.map(|rate| RateLimiter::new(&clock, rate));
         let permits = Permits::new(clock.clone(), metrics.lanes.clone());
         let stop = OnceLock::new();
-        Self { inner: Arc::new(Inner { client, clock, permits, slots, rate, metrics, options, gate, stop }) }
+        Self {
+            inner: Arc::new(Inner { client, connection, clock, permits, slots, rate, metrics, options, gate, stop }),
+        }
     }
 
     /// Sets the token that asks this process to stop.
@@ -313,7 +330,7 @@ impl Inner {
             return Err(ApiFailure::withdrawn());
         }
         trace.on_sent(&request.uri);
-        let response = self.await_response(request, gate_closes_at, deadline).await;
+        let response = self.await_response(request, ticket.kind(), gate_closes_at, deadline).await;
         let (signal, code) = match &response {
             Ok(Ok((code, _))) => (LoadSignal::Fine, *code),
             Ok(Err(failure)) => (load_signal(failure.code), failure.code),
@@ -336,10 +353,11 @@ impl Inner {
     async fn await_response(
         &self,
         request: &ApiRequest,
+        kind: RequestKind,
         mut gate_closes_at: Option<Instant>,
         deadline: Instant,
     ) -> Result<Result<(u16, Bytes), ApiFailure>, Elapsed> {
-        let mut exchange = pin!(exchange(&self.client, request.to_http()));
+        let mut exchange = pin!(self.exchange(request, kind));
         loop {
             let wait_until = gate_closes_at.map_or(deadline, |gate_closes_at| gate_closes_at.min(deadline));
             let response = timeout_at(wait_until, &mut exchange).await;
@@ -355,6 +373,24 @@ impl Inner {
                 _ => return Ok(Err(lease_timeout_failure())),
             }
         }
+    }
+
+    /// Sends `request` over the current connection, and records a stored write as that connection's progress.
+    async fn exchange(&self, request: &ApiRequest, kind: RequestKind) -> Result<(u16, Bytes), ApiFailure> {
+        // The server may still store a request that is given up. A Pod has a generated name, so the retry of its create
+        // would be a second Pod. Every other write has a name or a precondition, and can be repeated.
+        let may_give_up = kind != RequestKind::CreatePod;
+        let reconnect = self.connection.next_reconnect();
+        let response = tokio::select! {
+            biased;
+            response = exchange(&self.client, request.to_http()) => response?,
+            () = reconnect, if may_give_up => return Err(reconnect_failure()),
+        };
+        // An access review is a POST that stores nothing, and is sent as a read.
+        if request.is_write() && kind != RequestKind::Read {
+            self.connection.on_progress(self.clock.mono());
+        }
+        Ok(response)
     }
 
     /// When the write gate will close unless the Lease is renewed. Otherwise like [`Self::pass_gate`].

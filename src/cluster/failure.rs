@@ -58,6 +58,11 @@ pub(crate) fn lease_timeout_failure() -> ApiFailure {
     ApiFailure { message: "no response before the Lease could have expired".into(), ..ApiFailure::default() }
 }
 
+/// The leader gave up the request's connection before a response arrived.
+pub(crate) fn reconnect_failure() -> ApiFailure {
+    ApiFailure { message: "no response from an API server that has failed".into(), ..ApiFailure::default() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,9 +6,11 @@
 //! - [`Reflector`] lists and watches one resource and keeps a [`Store`] current, like client-go's informer.
 //! - [`EventRecorder`] writes Kubernetes Events in the background.
 //! - [`Elector`] runs leader election on a Lease, and [`Validity`] blocks writes once this process may have lost it.
+//! - [`ConnectionCheck`] moves the leader away from an API server that has failed.
 
 mod api_client;
 mod api_request;
+mod connection;
 pub mod events;
 mod exchange;
 mod failure;
@@ -32,8 +34,10 @@ mod validity;
 pub use api_client::{ApiClient, ApiClientOptions, Turn};
 pub(crate) use api_client::{Handover, SHORTEST_WAIT};
 pub use api_request::ApiRequest;
+pub(crate) use connection::{Connection, Connections};
 pub use events::{EventOptions, EventRecorder, EventTask, event_recorder};
 pub(crate) use exchange::exchange;
+pub(crate) use lease::{ConnectionCheck, ReconnectMetrics};
 pub use lease::{Election, ElectionError, Elector, ElectorSetup, LeaderMetrics, Leadership, Lost, Timing};
 pub use limit::Concurrency;
 pub use metrics::{EventMetrics, ReflectorMetrics, RequestMetrics};

@@ -48,6 +48,7 @@ pub(crate) use self::kubeconfig::ConfigSource;
 pub(crate) use self::plugin::PluginStderr;
 use self::transport::{ServerNames, Transport};
 use self::user::User;
+use super::connection::{Connection, Connections};
 use super::lease::Timing;
 use crate::clock::Clock;
 
@@ -174,11 +175,14 @@ pub fn clients(config: Config, protocol: Protocol, election: Timing) -> Result<C
         runtime.block_on(Credentials::load(user, Clock::system()))
     };
     let loaded = std::thread::scope(|scope| scope.spawn(load).join());
-    assemble(config, &loaded.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?, protocol, protocol, election)
+    let credentials = loaded.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+    let (clients, _connections) = assemble(config, &credentials, protocol, protocol, election)?;
+    Ok(clients)
 }
 
 /// [`clients`] without blocking. Dropping the future kills a running credential plugin. `protocol` applies
-/// to watches only; other requests use the default.
+/// to watches only; other requests use the default. The [`Connections`] let the leader check the clients and
+/// reconnect them.
 ///
 /// # Errors
 /// See [`StackError`].
@@ -187,7 +191,7 @@ pub(crate) async fn connect(
     protocol: Protocol,
     election: Timing,
     plugin_stderr: PluginStderr,
-) -> Result<Clients, StackError> {
+) -> Result<(Clients, Connections), StackError> {
     check_server(&config)?;
     let user = User { info: config.auth_info.clone(), plugin_stderr };
     let credentials = Credentials::load(user, Clock::system()).await?;
@@ -211,17 +215,17 @@ fn assemble(
     protocol: Protocol,
     watch_protocol: Protocol,
     election: Timing,
-) -> Result<Clients, StackError> {
+) -> Result<(Clients, Connections), StackError> {
     config.headers.push((USER_AGENT, HeaderValue::from_static(AGENT)));
     let tls = trust::tls_config(&config).map_err(StackError::Credentials)?;
     let (names, provider) = (server_names(&config)?, auth_provider(&config)?);
-    let client = |protocol, connect_timeout| -> Result<Client, StackError> {
+    let client = |protocol, connect_timeout, connection| -> Result<Client, StackError> {
         let dialer = Dialer::new(config.proxy_url.as_ref(), &tls, connect_timeout)?;
         let mut tls = tls.clone();
         if protocol == Protocol::Http2 {
             tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         }
-        let transport = Arc::new(Transport::new(credentials.clone(), dialer, tls, names.clone()));
+        let transport = Arc::new(Transport::new(credentials.clone(), dialer, tls, names.clone(), connection));
         let service = ServiceBuilder::new()
             .map_err(without_secrets)
             .layer(config.base_uri_layer())
@@ -230,12 +234,14 @@ fn assemble(
             .service_fn(move |request| transport.clone().send(request));
         Ok(client_over(BoxCloneService::new(service), &config.default_namespace))
     };
-    Ok(Clients {
-        requests: client(protocol, CONNECT_TIMEOUT)?,
-        watches: client(watch_protocol, CONNECT_TIMEOUT)?,
-        leases: client(Protocol::Http1, lease_connect_timeout(election))?,
+    let connections = Connections::default();
+    let clients = Clients {
+        requests: client(protocol, CONNECT_TIMEOUT, connections.requests.clone())?,
+        watches: client(watch_protocol, CONNECT_TIMEOUT, connections.watches.clone())?,
+        leases: client(Protocol::Http1, lease_connect_timeout(election), Connection::default())?,
         host: address(&config.cluster_url).to_owned(),
-    })
+    };
+    Ok((clients, connections))
 }
 
 /// The connect timeout of the Lease client. If one of the server's addresses is dead, the next must be tried within the

@@ -6,6 +6,7 @@
 //!   has already stopped all writes. The reconciles are then aborted, and finally their actors are dropped.
 //! - At shutdown the reconciles in flight finish and their events are written before the Lease is released.
 
+use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::controller::Instances;
 use super::manager::EventWriter;
 use super::readiness::Readiness;
-use crate::cluster::Elector;
+use crate::cluster::{ConnectionCheck, Elector};
 
 /// How often a starting process checks whether its caches have synced.
 const POLL_EVERY: Duration = Duration::from_millis(20);
@@ -25,6 +26,8 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 /// Runs the controllers of a process whenever it holds the Lease.
 pub(super) struct LeaderLoop {
     pub(super) elector: Elector,
+    /// Runs during each term. `None` if the clients cannot reconnect.
+    pub(super) connection_check: Option<ConnectionCheck>,
     pub(super) controllers: Vec<Arc<Instances>>,
     /// One for each controller.
     pub(super) readiness: Vec<Readiness>,
@@ -72,6 +75,12 @@ impl LeaderLoop {
                 event_writer.end().await;
             }
         };
+        let check_connections = async {
+            match &self.connection_check {
+                Some(check) => check.run().await,
+                None => pending().await,
+            }
+        };
         let mut work = pin!(work);
         tokio::select! {
             biased;
@@ -79,6 +88,7 @@ impl LeaderLoop {
                 let next = if stop.is_cancelled() { "exit" } else { "standby" };
                 tracing::warn!(%lost, next, "lost leadership");
             }
+            never = check_connections => match never {},
             () = &mut work => return true,
         }
         abort.cancel();

@@ -21,8 +21,9 @@ use super::{
 use crate::cache::{CacheSource, Caches, Needs};
 use crate::clock::Clock;
 use crate::cluster::{
-    ApiClient, ApiClientOptions, Clients, Election, Elector, ElectorSetup, EventMetrics, EventOptions, EventRecorder,
-    EventTask, LeaderMetrics, Leadership, ReflectorMetrics, RequestMetrics, Validity, event_recorder,
+    ApiClient, ApiClientOptions, Clients, ConnectionCheck, Connections, Election, Elector, ElectorSetup, EventMetrics,
+    EventOptions, EventRecorder, EventTask, LeaderMetrics, Leadership, ReconnectMetrics, ReflectorMetrics,
+    RequestMetrics, Validity, event_recorder,
 };
 use crate::model::Flavor;
 use crate::telemetry::{ControllerMetrics, Health, Heartbeat, JobMetrics, Registry, RunMetrics, Scope};
@@ -75,6 +76,7 @@ pub struct Manager {
 /// What a process needs to take part in leader election.
 struct Candidate {
     elector: Elector,
+    connection_check: Option<ConnectionCheck>,
     /// Writes the events about the Lease. Unlike other writes, they are also sent while this replica is not the leader.
     events: EventTask,
     lease_duration: Duration,
@@ -93,8 +95,20 @@ impl Manager {
         run_options: RunOptions,
         controllers: &[&Registration],
     ) -> Self {
+        Self::on_connections(setup, None, options, run_options, controllers)
+    }
+
+    /// Like [`Self::with_run_options`]. Given the `connections` of the setup's clients, the leader checks them and leaves
+    /// an API server that has failed.
+    pub(crate) fn on_connections(
+        setup: Setup,
+        connections: Option<Connections>,
+        options: Options,
+        run_options: RunOptions,
+        controllers: &[&Registration],
+    ) -> Self {
         let Setup { clients, client_options, clock, seed, registry, health, observer, election } = setup;
-        let client_options = ApiClientOptions { host: clients.host, ..client_options };
+        let client_options = ApiClientOptions { host: clients.host.clone(), ..client_options };
         let requests = registry.register(RequestMetrics::register);
         let event_metrics = registry.register(EventMetrics::register);
         let validity = election.as_ref().map(|_| Validity::new(clock.clone()));
@@ -106,7 +120,7 @@ impl Manager {
             let (recorder, events) =
                 event_recorder(lease_api, clock.clone(), EventOptions::new(seed), event_metrics.clone());
             let elector = Elector::new(ElectorSetup {
-                client: clients.leases,
+                client: clients.leases.clone(),
                 host: client_options.host.clone(),
                 clock: clock.clone(),
                 seed,
@@ -117,11 +131,22 @@ impl Manager {
                 metrics: registry.register(LeaderMetrics::register),
             });
             elector.leadership().check(&health, lease_duration);
-            Candidate { elector, events, lease_duration }
+            let connection_check = connections.as_ref().map(|connections| {
+                elector.connection_check(&clients, connections, &registry.register(ReconnectMetrics::register))
+            });
+            Candidate { elector, connection_check, events, lease_duration }
         });
+        let connections = connections.unwrap_or_default();
         let reflectors =
             registry.register(ReflectorMetrics::register).with_request_metrics(&requests, &client_options.host);
-        let api = ApiClient::gated(clients.requests, clock.clone(), client_options, requests, validity);
+        let api = ApiClient::on_connection(
+            clients.requests,
+            connections.requests,
+            clock.clone(),
+            client_options,
+            requests,
+            validity,
+        );
         let (recorder, events) = event_recorder(api.clone(), clock.clone(), EventOptions::new(seed), event_metrics);
         let metrics = Metrics {
             controllers: registry.register(ControllerMetrics::register),
@@ -146,8 +171,14 @@ impl Manager {
         let new_scheduler_queue = || Arc::new(SchedulerQueue::new(clock.clone(), metrics.jobs.clone()));
         let scheduler_queue = run_options.wait_for_scheduler.then(new_scheduler_queue);
         let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
-            let (client, clock) = (watches.clone(), clock.clone());
-            let source = CacheSource { client, clock, seed, metrics: reflectors.clone(), namespace: namespace.clone() };
+            let source = CacheSource {
+                client: watches.clone(),
+                connection: connections.watches.clone(),
+                clock: clock.clone(),
+                seed,
+                metrics: reflectors.clone(),
+                namespace: namespace.clone(),
+            };
             Deps {
                 api: api.clone(),
                 clock: source.clock.clone(),
@@ -261,10 +292,11 @@ impl Manager {
                 tokio::join!(join_all(working), stop.cancelled());
                 exit::announce_lapses(&controllers, None, &run_options.notifier).await;
             }
-            Some(Candidate { elector, events, lease_duration }) => {
+            Some(Candidate { elector, connection_check, events, lease_duration }) => {
                 let lease_event_writer = EventWriter::start(events);
                 let leader_loop = LeaderLoop {
                     elector,
+                    connection_check,
                     controllers: controllers.clone(),
                     readiness,
                     budget,

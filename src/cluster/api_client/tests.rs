@@ -1,6 +1,8 @@
 //! Tests of `ApiClient` against a scripted server: the leader's write gate, retries, deadlines, priorities and the rate
 //! limit.
 
+mod reconnects;
+
 use std::sync::Mutex;
 
 use futures::FutureExt;

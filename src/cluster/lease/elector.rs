@@ -16,6 +16,7 @@ use super::requests::LeaseApi;
 use super::{Election, ElectorSetup, JITTER, Timing};
 use crate::cluster::events::EventRecorder;
 use crate::cluster::validity::{DualClockTime, Validity};
+use crate::latest::Latest;
 use crate::model::{ApiFailure, EventContent, EventType, WallTime};
 
 /// `source.component` of the events about the Lease.
@@ -43,6 +44,15 @@ pub struct Elector {
     renewed: DualClockTime,
     /// `leaseTransitions` at the last successful renewal.
     transitions: i64,
+    /// The last successful renewal, for the check of the other connections.
+    pub(super) last_renewal: Latest<Option<Renewal>>,
+}
+
+/// A write of the Lease that has succeeded.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Renewal {
+    pub(super) sent: Instant,
+    pub(super) latency: Duration,
 }
 
 /// Why this process has lost the leadership.
@@ -90,6 +100,7 @@ impl Elector {
             may_hold: false,
             renewed,
             transitions: 0,
+            last_renewal: Latest::new(None),
         }
     }
 
@@ -172,6 +183,8 @@ impl Elector {
     fn on_renewed(&mut self, sent: DualClockTime, previous_renewal: Option<WallTime>) {
         self.validity.extend(sent, self.election.timing.validity());
         self.renewed = sent;
+        let latency = self.api.clock.mono().saturating_duration_since(sent.mono);
+        self.last_renewal.set(Some(Renewal { sent: sent.mono, latency }));
         if self.leadership.on_renewed(sent.mono, previous_renewal) {
             self.metrics.master.set(1);
             self.report_leadership("became leader");

@@ -15,6 +15,7 @@
 //!
 //! `docs/adr/0029-own-election.md` explains the differences from client-go.
 
+mod connection_check;
 mod elector;
 mod observed;
 mod record;
@@ -29,6 +30,7 @@ use std::time::Duration;
 use kube::Client;
 use thiserror::Error;
 
+pub(crate) use self::connection_check::{ConnectionCheck, ReconnectMetrics};
 pub use self::elector::{Elector, Lost};
 pub use self::report::{LeaderMetrics, Leadership};
 use super::events::EventRecorder;

@@ -36,6 +36,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             for item in page.items() {
                 // Yield now and then, so that a large page does not starve the other tasks of this thread.
                 tokio::task::coop::consume_budget().await;
+                self.connection.on_progress(self.clock.mono());
                 self.apply_object(item);
             }
             self.health.on_progress(Phase::Listing, self.clock.mono());

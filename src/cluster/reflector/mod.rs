@@ -13,6 +13,7 @@
 //!   not advance it. After an outage a watch resumes only if the server's `resourceVersion` has not gone back.
 //! - Every failure is followed by a growing backoff, even if the list before it succeeded. After an outage, both the
 //!   next request and any relist wait only a few seconds (see [`backoff`]).
+//! - A [reconnect](Connection) ends the current request or backoff, and the reflector continues at once.
 //! - An object that cannot be decoded is skipped, and the watch continues.
 //!
 //! Responses are interpreted as in client-go's reflector. `docs/adr/0020-own-reflector.md` explains why kube's is not
@@ -40,6 +41,7 @@ use self::backoff::Pauses;
 pub use self::health::{Phase, ReflectorHealth, ReflectorReport};
 use self::store::Store;
 use self::wire::Requests;
+use super::connection::Connection;
 use super::metrics::{ReflectorMetrics, ResourceMetrics};
 use crate::clock::Clock;
 use crate::model::{BatchJob, CronJob, Job, JobObject, ObjectKey, Pod, Uid};
@@ -231,6 +233,7 @@ impl<T> Default for Variant<T> {
 /// Keeps one store up to date while [`Reflector::run`] runs.
 pub struct Reflector<T, S> {
     client: Client,
+    connection: Connection,
     clock: Clock,
     options: ReflectorOptions,
     requests: Requests,
@@ -292,6 +295,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         let requests = Requests { path: options.path.clone() };
         Self {
             client,
+            connection: Connection::default(),
             requests,
             decode: Box::new(move |text| decode(text).map_err(|e| e.to_string())),
             store: Store::default(),
@@ -324,6 +328,11 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     pub(crate) fn reporting(mut self, health: ReflectorHealth, metrics: impl Iterator<Item = ResourceMetrics>) -> Self {
         self.metrics.extend(metrics);
         Self { health, ..self }
+    }
+
+    /// Reports its progress to `connection`, which is that of its client, and follows it to a new API server.
+    pub(crate) fn on_connection(self, connection: Connection) -> Self {
+        Self { connection, ..self }
     }
 
     /// The store that this reflector fills.

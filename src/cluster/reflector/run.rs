@@ -26,6 +26,8 @@ pub(super) enum ListWatchError {
     Relist(String),
     /// A connection error or a transient server error. The watch resumes from the same `resourceVersion`.
     Resume(String),
+    /// The leader has given up the connection. The watch resumes from the same `resourceVersion` at once.
+    Reconnected,
     /// A 429 response. The watch resumes from the same `resourceVersion` after at least this delay.
     Throttled(Duration, String),
 }
@@ -69,7 +71,7 @@ impl ListWatchError {
             Self::Expired(_) => Interruption::expired,
             Self::NoStreaming(_) => Interruption::no_streaming,
             Self::Relist(_) => Interruption::invalid,
-            Self::Resume(_) => Interruption::connection,
+            Self::Resume(_) | Self::Reconnected => Interruption::connection,
             Self::Throttled(..) => Interruption::throttled,
         }
     }
@@ -89,14 +91,26 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
 
     async fn run_forever(&mut self) {
         loop {
-            let error = self.list_and_watch().await.err();
-            if error != Some(ListWatchError::Absent) {
-                self.absent_since = None;
+            let reconnect = self.connection.next_reconnect();
+            tokio::select! {
+                biased;
+                () = reconnect => {
+                    self.on_failure(ListWatchError::Reconnected);
+                }
+                () = self.attempt_and_back_off() => {}
             }
-            if let Some(error) = error {
-                let pause = self.on_failure(error);
-                sleep(pause).await;
-            }
+        }
+    }
+
+    /// Cancel safe: an interrupted list or watch leaves the same state as one whose connection broke.
+    async fn attempt_and_back_off(&mut self) {
+        let error = self.list_and_watch().await.err();
+        if error != Some(ListWatchError::Absent) {
+            self.absent_since = None;
+        }
+        if let Some(error) = error {
+            let pause = self.on_failure(error);
+            sleep(pause).await;
         }
     }
 
@@ -144,6 +158,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
                 (self.pauses.before_relisting(now), why)
             }
             ListWatchError::Resume(why) => (self.pauses.before_resuming(now), why),
+            ListWatchError::Reconnected => (Duration::ZERO, "its API server has failed".to_owned()),
             ListWatchError::NoStreaming(why) => {
                 tracing::info!(
                     resource = %self.options.resource,

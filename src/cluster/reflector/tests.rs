@@ -7,6 +7,7 @@ mod absence;
 mod outages;
 mod pages;
 mod quiet;
+mod reconnects;
 mod requests;
 mod restored;
 
@@ -28,6 +29,7 @@ use crate::cluster::testing::{
 /// A running reflector, its scripted server, and the changes that its sink has received.
 struct Rig {
     server: Server,
+    connection: Connection,
     store: Store<Thing>,
     health: ReflectorHealth,
     metrics: ReflectorMetrics,
@@ -57,10 +59,12 @@ impl Rig {
         let clock = Clock::system();
         let metrics = ReflectorMetrics::default();
         let reflector = Reflector::new(server.client(), clock, options, Thing::decode, sink, &metrics);
+        let connection = Connection::default();
+        let reflector = reflector.on_connection(connection.clone());
         let (store, health) = (reflector.store(), reflector.health());
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         tasks.spawn(reflector.run(stop.clone()));
-        Self { server: server.clone(), store, health, metrics, changes, stop, tasks }
+        Self { server: server.clone(), connection, store, health, metrics, changes, stop, tasks }
     }
 
     /// The changes that the sink has received since the last call, as [`describe`] formats them.

@@ -199,6 +199,7 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// Applies one watch event. The objects of a streaming list (`listing`) do not advance the `resourceVersion`.
     fn on_line(&mut self, line: &Bytes, listing: bool) -> Result<EventOutcome, ListWatchError> {
         if let Some(object) = applied_object(line).and_then(|text| (self.decode)(text).ok()) {
+            self.connection.on_progress(self.clock.mono());
             let version = self.apply_decoded(object);
             return self.on_version(Some(version).filter(|_| !listing), EventOutcome::NewChange);
         }
@@ -207,6 +208,9 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
             // Instead of a list, invalid JSON comes from a proxy while the API server is down.
             if listing { ListWatchError::Resume(why) } else { ListWatchError::Relist(why) }
         })?;
+        if matches!(&*frame.kind, "ADDED" | "MODIFIED" | "DELETED") {
+            self.connection.on_progress(self.clock.mono());
+        }
         let version = match &*frame.kind {
             "ADDED" | "MODIFIED" => self.apply_object(frame.object),
             "DELETED" => self.apply_deletion(frame.object),

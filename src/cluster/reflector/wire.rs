@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use http::header::{ACCEPT, ACCEPT_ENCODING};
+use http::header::{ACCEPT, ACCEPT_ENCODING, CONNECTION};
 use http::{HeaderValue, Request};
 use kube::client::Body;
 use serde::Deserialize;
@@ -103,14 +103,14 @@ impl Requests {
         let mut query = self.watching(timeout);
         query.add("sendInitialEvents", "true");
         query.add("resourceVersionMatch", "NotOlderThan");
-        query.request()
+        query.watch_request()
     }
 
     /// A watch of the changes after `version`.
     pub(crate) fn watch(&self, version: &str, timeout: Duration) -> Result<Request<Body>, http::Error> {
         let mut query = self.watching(timeout);
         query.add("resourceVersion", version);
-        query.request()
+        query.watch_request()
     }
 
     fn watching(&self, timeout: Duration) -> Query {
@@ -136,6 +136,14 @@ impl Query {
     fn add(&mut self, name: &str, value: &str) {
         let separator = std::mem::replace(&mut self.separator, '&');
         self.uri += &format!("{separator}{name}={}", percent::encode(value));
+    }
+
+    /// Over HTTP/1.1, the next watch would reuse this one's connection, and so stay on one API server for ever, even if
+    /// that has failed. hyper leaves the header out over HTTP/2.
+    fn watch_request(self) -> Result<Request<Body>, http::Error> {
+        let mut request = self.request()?;
+        request.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        Ok(request)
     }
 
     fn request(self) -> Result<Request<Body>, http::Error> {
@@ -176,6 +184,14 @@ mod tests {
         let page: crate::api::Page<'_> =
             serde_json::from_str(r#"{"metadata":{"resourceVersion":"7"},"items":null}"#).unwrap();
         assert_eq!((page.version(), page.items().count()), ("7", 0));
+    }
+
+    #[test]
+    fn only_watches_ask_to_close_their_connection() {
+        let (requests, timeout) = (Requests { path: "/api/v1/pods".into() }, Duration::from_secs(300));
+        assert_eq!(requests.watch("7", timeout).unwrap().headers()[CONNECTION], "close");
+        assert_eq!(requests.streamed_list(timeout).unwrap().headers()[CONNECTION], "close");
+        assert!(!requests.page(500, None).unwrap().headers().contains_key(CONNECTION));
     }
 
     #[test]

@@ -24,6 +24,7 @@ use super::certificate::Identity;
 use super::credentials::{Credential, Credentials};
 use super::dial::Dialer;
 use super::{CONNECTION_WINDOW, PROBE_AFTER, PROBE_TIMEOUT, STREAM_WINDOW, handshake};
+use crate::cluster::Connection;
 use crate::util::lock::Mutex;
 
 /// The delay before each resend. In a burst, one request can be hit by several GOAWAY frames in a row.
@@ -38,13 +39,28 @@ pub(super) struct Transport {
     dialer: Dialer,
     tls: ClientConfig,
     names: ServerNames,
-    /// The connections, and the client certificate that they present.
-    pool: Mutex<Option<(Option<Identity>, Arc<Pool>)>>,
+    connection: Connection,
+    pool: Mutex<Option<(PoolKey, Arc<Pool>)>>,
+}
+
+/// What the connections of a pool have in common. If it changes, a new pool is needed.
+#[derive(PartialEq)]
+struct PoolKey {
+    /// The client certificate that they present.
+    identity: Option<Identity>,
+    /// See [`Connection::generation`].
+    generation: u64,
 }
 
 impl Transport {
-    pub(super) fn new(credentials: Arc<Credentials>, dialer: Dialer, tls: ClientConfig, names: ServerNames) -> Self {
-        Self { credentials, dialer, tls, names, pool: Mutex::default() }
+    pub(super) fn new(
+        credentials: Arc<Credentials>,
+        dialer: Dialer,
+        tls: ClientConfig,
+        names: ServerNames,
+        connection: Connection,
+    ) -> Self {
+        Self { credentials, dialer, tls, names, connection, pool: Mutex::default() }
     }
 
     /// Sends `request`. After a 401 it is sent once more if a different credential is available.
@@ -82,12 +98,13 @@ impl Transport {
         }
     }
 
-    /// The connection pool for `credential`. A new client certificate needs a new pool; requests and watches in flight
-    /// finish on the old one.
+    /// The connection pool for `credential`. A new client certificate or a reconnect needs a new pool. Requests and
+    /// watches in flight stay on the old one.
     fn pool(&self, credential: &Credential) -> Arc<Pool> {
         let mut pool = self.pool.lock();
-        pool.take_if(|(identity, _)| *identity != credential.identity);
-        pool.get_or_insert_with(|| (credential.identity.clone(), Arc::new(self.new_pool(credential)))).1.clone()
+        let key = PoolKey { identity: credential.identity.clone(), generation: self.connection.generation() };
+        pool.take_if(|(current, _)| *current != key);
+        pool.get_or_insert_with(|| (key, Arc::new(self.new_pool(credential)))).1.clone()
     }
 
     fn new_pool(&self, credential: &Credential) -> Pool {

@@ -51,7 +51,7 @@ use super::readiness::Readiness;
 use super::{Options, Registration, RunOptions, Serves, Setup};
 use crate::cache::{Cache, CacheSource, CacheStatus, CacheView, Caches, Needs, qualified};
 use crate::clock::Clock;
-use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics};
+use crate::cluster::{ApiClient, ApiClientOptions, Connection, ReflectorMetrics, RequestMetrics};
 use crate::engine::{self, Supervisor};
 use crate::model::{Job, JobObject, ObjectKey};
 use crate::plan::CronJobObject;
@@ -121,6 +121,7 @@ impl Shadow {
         let (watches, namespaces) = (clients.watches, run_options.namespaces);
         let scope = |(namespace, seed)| CacheSource {
             client: watches.clone(),
+            connection: Connection::default(),
             clock: clock.clone(),
             seed,
             metrics: reflectors.clone(),

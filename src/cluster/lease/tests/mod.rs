@@ -1,8 +1,10 @@
 //! Tests of leader election in paused time, against a fake API server that stores one Lease.
 //!
 //! This file has the fixture, `World`, and the tests of `Timing`. `leader.rs` and `standby.rs` cover client-go's
-//! scenarios, and those that client-go handles incorrectly.
+//! scenarios, and those that client-go handles incorrectly. `connections.rs` covers the leader's check of its other
+//! connections.
 
+mod connections;
 mod leader;
 mod standby;
 

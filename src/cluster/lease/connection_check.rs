@@ -1,0 +1,198 @@
+//! The leader's check that its connections for requests and for watches lead to an API server that works.
+//!
+//! Many load balancers give a failed server no new connections, but keep the established ones. The Lease's client opens
+//! a new connection after a timeout, so the renewals move to a healthy server. Without this check the other two
+//! connections would stay behind, and the process would keep the Lease while it starts no run.
+//!
+//! Invariants
+//! - A connection that makes progress gets no check and is not replaced.
+//! - A connection is replaced only if a renewal has succeeded between two failed reads. While all API servers are down or
+//!   slow, a new connection would not help.
+//!
+//! Start reading at [`ConnectionCheck::check_once`].
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use futures::future::join;
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::registry::Registry;
+use tokio::time::{Instant, sleep_until};
+
+use super::Election;
+use super::elector::{Elector, Renewal};
+use super::requests::LeaseApi;
+use crate::clock::Clock;
+use crate::cluster::{Clients, Connection, Connections, RequestMetrics};
+use crate::latest::Latest;
+use crate::model::ApiFailure;
+
+/// A connection is checked this long after its last progress or check.
+const CHECK_AFTER: Duration = Duration::from_secs(5);
+/// The timeout of the first read, and the shortest timeout of the second.
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
+/// The second read may take this many times as long as the renewal before it.
+const LATENCY_FACTOR: u32 = 3;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Labels {
+    connection: &'static str,
+}
+
+/// The counter of reconnects.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReconnectMetrics(Family<Labels, Counter>);
+
+impl ReconnectMetrics {
+    pub(crate) fn register(registry: &mut Registry) -> Self {
+        let metrics = Self::default();
+        let help = "Connections that the leader replaced because their API server had failed, by connection";
+        registry.register("api_reconnects", help, metrics.0.clone());
+        metrics
+    }
+
+    /// The counter of one connection. This creates its series at zero.
+    pub(super) fn of(&self, connection: &'static str) -> Counter {
+        self.0.get_or_create_owned(&Labels { connection })
+    }
+}
+
+/// Checks both connections while [`Self::run`] runs.
+pub(crate) struct ConnectionCheck {
+    requests: CheckedConnection,
+    watches: CheckedConnection,
+    last_renewal: Latest<Option<Renewal>>,
+    clock: Clock,
+}
+
+struct CheckedConnection {
+    /// The value of the `connection` label and log field.
+    name: &'static str,
+    connection: Connection,
+    /// Reads the Lease over this connection, without waiting in any queue of this process.
+    lease: LeaseApi,
+    reconnects: Counter,
+}
+
+impl Elector {
+    /// Creates the check of `connections`, which belong to `clients`.
+    pub(crate) fn connection_check(
+        &self,
+        clients: &Clients,
+        connections: &Connections,
+        metrics: &ReconnectMetrics,
+    ) -> ConnectionCheck {
+        let Election { namespace, name: lease_name, .. } = &self.election;
+        let clock = &self.api.clock;
+        let checked = |name, client: &kube::Client, connection: &Connection| {
+            let lease = LeaseApi {
+                client: client.clone(),
+                clock: clock.clone(),
+                host: clients.host.clone(),
+                // These metrics are not exported. The reads would lower the share of failed requests on which the
+                // alert CronJobControllerApiErrors fires.
+                metrics: RequestMetrics::default(),
+                namespace: namespace.clone(),
+                name: lease_name.clone(),
+            };
+            CheckedConnection { name, connection: connection.clone(), lease, reconnects: metrics.of(name) }
+        };
+        ConnectionCheck {
+            requests: checked("requests", &clients.requests, &connections.requests),
+            watches: checked("watches", &clients.watches, &connections.watches),
+            last_renewal: self.last_renewal.clone(),
+            clock: clock.clone(),
+        }
+    }
+}
+
+impl ConnectionCheck {
+    /// Checks until the future is dropped. Run it while this process is the leader.
+    pub(crate) async fn run(&self) -> Infallible {
+        // Quiet watches follow the requests, because they are often on the same server. Their own check could end
+        // seconds later, and the runs would be decided on a stale cache until then.
+        let requests = self.keep_checking(&self.requests, Some(&self.watches));
+        let watches = self.keep_checking(&self.watches, None);
+        join(requests, watches).await.0
+    }
+
+    /// Checks `checked` whenever it is quiet. If it has failed, `companion` is replaced with it, unless that has made
+    /// progress.
+    async fn keep_checking(&self, checked: &CheckedConnection, companion: Option<&CheckedConnection>) -> Infallible {
+        let mut last_check = None;
+        loop {
+            self.wait_until_due(checked, last_check).await;
+            let begun = self.clock.mono();
+            if let Some(failure) = self.check_once(checked, begun).await {
+                self.reconnect(checked, &failure);
+                if let Some(companion) = companion
+                    && !companion.was_active_since(begun)
+                {
+                    self.reconnect(companion, &failure);
+                }
+            }
+            last_check = Some(self.clock.mono());
+        }
+    }
+
+    /// Waits until [`CHECK_AFTER`] has passed since both the connection's last progress and `last_check`.
+    async fn wait_until_due(&self, checked: &CheckedConnection, last_check: Option<Instant>) {
+        while let Some(since) = checked.connection.quiet_since().max(last_check) {
+            let due = since + CHECK_AFTER;
+            if self.clock.mono() >= due {
+                return;
+            }
+            sleep_until(due).await;
+        }
+    }
+
+    /// Runs one check, which began at `begun`. Returns the last error if the connection's API server has failed.
+    async fn check_once(&self, checked: &CheckedConnection, begun: Instant) -> Option<ApiFailure> {
+        // 1. A healthy server responds, and the check ends here.
+        if checked.read_lease(READ_TIMEOUT).await.is_ok() {
+            return None;
+        }
+        // 2. A renewal shows that some server works, and how fast it is.
+        let renewal_latency = self.wait_for_renewal_sent_after(self.clock.mono()).await;
+        // 3. If this server still does not respond, it is the only one with the fault.
+        let failure = checked.read_lease(READ_TIMEOUT.max(renewal_latency * LATENCY_FACTOR)).await.err()?;
+        if checked.was_active_since(begun) {
+            return None;
+        }
+        Some(failure)
+    }
+
+    /// Waits until a renewal that was sent at `time` or later has succeeded, and returns its latency.
+    async fn wait_for_renewal_sent_after(&self, time: Instant) -> Duration {
+        let is_later = |renewal: &Option<Renewal>| renewal.is_some_and(|renewal| renewal.sent >= time);
+        let renewal = self.last_renewal.wait_for(is_later).await;
+        renewal.map_or(Duration::ZERO, |renewal| renewal.latency)
+    }
+
+    fn reconnect(&self, checked: &CheckedConnection, failure: &ApiFailure) {
+        tracing::warn!(
+            connection = checked.name,
+            error = %failure,
+            "reconnecting, because an API server has failed while the Lease is still renewed"
+        );
+        checked.reconnects.inc();
+        checked.connection.reconnect(self.clock.mono());
+    }
+}
+
+impl CheckedConnection {
+    /// Reads the Lease. A 429 counts as a success: that server works, and asks for less load.
+    async fn read_lease(&self, timeout: Duration) -> Result<(), ApiFailure> {
+        match self.lease.get(timeout).await {
+            Err(failure) if failure.code != 429 => Err(failure),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether the connection has made progress, or has been replaced, at `time` or later.
+    fn was_active_since(&self, time: Instant) -> bool {
+        self.connection.quiet_since() >= Some(time)
+    }
+}
