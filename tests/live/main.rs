@@ -4,9 +4,11 @@
 mod conformance;
 mod controlplane;
 mod e2e;
+mod failed_server;
 mod handover;
 mod managed;
 mod node;
+mod proxy;
 mod shadow_beside;
 mod side_by_side;
 #[path = "../support/mod.rs"]

@@ -109,11 +109,24 @@ impl ControlPlane {
         );
         self.etcd.clone_from(&clients);
         self.server = format!("https://127.0.0.1:{secure}");
+        self.spawn_api_server("kube-apiserver", &clients, secure);
+    }
+
+    /// Starts an API server of this cluster on `port`, which reaches etcd at the URL `etcd`. Waits until it is ready,
+    /// and returns its pid.
+    pub(crate) async fn start_api_server(&mut self, name: &str, etcd: &str, port: u16) -> u32 {
+        let _starting = turns::starting().await;
+        let pid = self.spawn_api_server(name, etcd, port);
+        self.wait_until_ready(name, port).await;
+        pid
+    }
+
+    fn spawn_api_server(&mut self, name: &str, etcd: &str, port: u16) -> u32 {
         let apiserver = self.programs.apiserver.clone();
         let file = |name: &str| self.path(name).display().to_string();
         let flags = [
-            format!("--etcd-servers={clients}"),
-            format!("--secure-port={secure}"),
+            format!("--etcd-servers={etcd}"),
+            format!("--secure-port={port}"),
             "--bind-address=127.0.0.1".to_owned(),
             format!("--tls-cert-file={}", file("server.crt")),
             format!("--tls-private-key-file={}", file("server.key")),
@@ -127,7 +140,7 @@ impl ControlPlane {
             "--endpoint-reconciler-type=none".to_owned(),
             format!("--cert-dir={}", self.folder.display()),
         ];
-        self.spawn("kube-apiserver", Command::new(apiserver).args(flags).args(&self.options.apiserver));
+        self.spawn(name, Command::new(apiserver).args(flags).args(&self.options.apiserver))
     }
 
     /// Starts the real kube-controller-manager with `controllers` (the value of its flag) and further `flags`.
@@ -187,10 +200,7 @@ impl ControlPlane {
 
     /// A client of whoever `kubeconfig` names.
     pub(crate) async fn client_of(&self, kubeconfig: &Path) -> Client {
-        let kubeconfig = Kubeconfig::read_from(kubeconfig).unwrap();
-        let options = KubeConfigOptions::default();
-        let config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await.unwrap();
-        Client::try_from(config).unwrap()
+        Client::try_from(config_of(kubeconfig).await).unwrap()
     }
 
     /// Runs kubectl as the administrator.
@@ -238,6 +248,14 @@ impl ControlPlane {
         child.try_wait().unwrap().is_some()
     }
 
+    /// Kills the program that was [spawned](Self::spawn) as `pid`, and forgets it.
+    pub(crate) fn kill(&mut self, pid: u32) {
+        let index = self.children.iter().position(|child| child.id() == pid).expect("a pid of ours");
+        let mut child = self.children.remove(index);
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
+
     /// Where the log of the program `name` is.
     pub(crate) fn log(&self, name: &str) -> PathBuf {
         self.path(&format!("{name}.log"))
@@ -249,7 +267,15 @@ impl ControlPlane {
     }
 
     async fn ready(&mut self) {
-        let client = self.client().await;
+        let [_, _, port] = self.ports;
+        self.wait_until_ready("kube-apiserver", port).await;
+    }
+
+    /// Waits for `/readyz` of the API server on `port`, whose log is called `name`.
+    async fn wait_until_ready(&mut self, name: &str, port: u16) {
+        let mut config = config_of(&self.admin_kubeconfig()).await;
+        config.cluster_url = format!("https://127.0.0.1:{port}").parse().unwrap();
+        let client = Client::try_from(config).unwrap();
         let clock = Clock::system();
         let until = clock.mono() + Duration::from_secs(120);
         loop {
@@ -261,11 +287,7 @@ impl ControlPlane {
             let ended = self.children.iter_mut().any(|child| child.try_wait().unwrap().is_some());
             if ended || clock.mono() > until {
                 let log = |name: &str| std::fs::read_to_string(self.log(name)).unwrap_or_default();
-                panic!(
-                    "the control plane does not become ready: {answer:?}\n{}\n{}",
-                    log("etcd"),
-                    log("kube-apiserver")
-                );
+                panic!("the control plane does not become ready: {answer:?}\n{}\n{}", log("etcd"), log(name));
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
@@ -279,6 +301,11 @@ impl Drop for ControlPlane {
             let _ = child.wait();
         }
     }
+}
+
+async fn config_of(kubeconfig: &Path) -> kube::Config {
+    let kubeconfig = Kubeconfig::read_from(kubeconfig).unwrap();
+    kube::Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await.unwrap()
 }
 
 /// Ports that nobody listens on, each another one. They lie below those that the kernel gives to clients, from 32768 on, so that no

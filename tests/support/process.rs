@@ -22,6 +22,12 @@ pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).unwrap()
 }
 
+/// Sends the signal `name`, such as `TERM`, to a process that the test has started.
+pub(crate) fn signal(pid: u32, name: &str) {
+    let status = Command::new("sh").args(["-c", &format!("kill -{name} {pid}")]).status().unwrap();
+    assert!(status.success(), "kill -{name} {pid}");
+}
+
 /// A child that does not outlive its test.
 pub(crate) struct KillOnDrop(pub(crate) Child);
 

@@ -20,10 +20,11 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
-use crate::handover::proxy::{Mode, Proxy};
 use crate::handover::watches::{Seen, follow};
 use crate::handover::{Blow, LEASE, RENEW, RETRY};
+use crate::proxy::{Mode, Proxy};
 use crate::support::controlplane::ControlPlane;
+use crate::support::process::signal;
 
 const REPLICAS: usize = 3;
 
@@ -218,9 +219,4 @@ async fn identity_in(log: &PathBuf) -> String {
 fn lines(log: &PathBuf) -> Vec<Value> {
     let text = std::fs::read_to_string(log).unwrap();
     text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
-}
-
-fn signal(pid: u32, name: &str) {
-    let status = Command::new("sh").args(["-c", &format!("kill -{name} {pid}")]).status().unwrap();
-    assert!(status.success(), "kill -{name} {pid}");
 }

@@ -7,7 +7,6 @@
 mod audit;
 mod fleet;
 mod ledger;
-mod proxy;
 mod report;
 mod watches;
 

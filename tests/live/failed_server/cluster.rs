@@ -1,0 +1,202 @@
+//! One etcd, two API servers behind a balancer, a fake kubelet and two replicas of the controller.
+//!
+//! ```text
+//! replicas ── balancer ─┬─ proxy ── first server ─────────── etcd
+//!                       └─ proxy ── second server ── proxy ──┘
+//! ```
+//!
+//! The test's own clients and the kubelet use the first server directly.
+
+use std::net::SocketAddr;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tokio_util::task::TaskTracker;
+
+use super::balancer::{Balancer, Targets};
+use super::stored::Creations;
+use crate::proxy::{Mode, Proxy};
+use crate::support::controlplane::{ControlPlane, Options, free_ports};
+use crate::support::kubelet;
+use crate::support::turns::{self, Load};
+
+const REPLICAS: [&str; 2] = ["replica-0", "replica-1"];
+const LEASE: &str = "cronjob-controller";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Server {
+    First,
+    Second,
+}
+
+/// The server on which each of a replica's three connections begins.
+#[derive(Clone, Copy)]
+pub(super) struct Placement {
+    pub(super) lease: Server,
+    pub(super) requests: Server,
+    pub(super) watches: Server,
+}
+
+impl Placement {
+    pub(super) const fn all_on(server: Server) -> Self {
+        Self { lease: server, requests: server, watches: server }
+    }
+}
+
+struct ApiServer {
+    pid: u32,
+    port: u16,
+    /// The URL at which it reaches etcd.
+    etcd: String,
+    /// Between the balancer and this server.
+    network: Proxy,
+}
+
+pub(super) struct Cluster {
+    pub(super) plane: ControlPlane,
+    pub(super) jobs: Creations,
+    pub(super) pods: Creations,
+    servers: [ApiServer; 2],
+    /// Between the second server and etcd.
+    second_to_etcd: Proxy,
+    balancer: Balancer,
+}
+
+impl Cluster {
+    /// Returns once a replica leads. Its Job controller runs the Jobs that `job_controller` selects: `all` or `marked`.
+    pub(super) async fn start(placement: Placement, job_controller: &str) -> Self {
+        turns::take(Load::Timed);
+        let mut cluster = Self::without_replicas().await;
+        // A replica opens its connection for watches when it starts, and that for requests when it becomes the leader.
+        // So the test holds the Lease until the watches are in place.
+        let spec = json!({"holderIdentity": "test", "leaseDurationSeconds": 3600});
+        let metadata = json!({"name": LEASE});
+        let lease =
+            json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec});
+        cluster.plane.send("create", &lease);
+        cluster.balancer.set(cluster.targets(placement.lease, placement.watches));
+        for name in REPLICAS {
+            cluster.start_replica(name, job_controller).await;
+        }
+        cluster.balancer.set(cluster.targets(placement.lease, placement.requests));
+        cluster.plane.ctl(&format!(r#"patch lease {LEASE} --type=merge --patch={{"spec":{{"holderIdentity":""}}}}"#));
+        let has_leader = || (!cluster.logged("became leader").is_empty()).then_some(());
+        cluster.plane.eventually(REPLICAS[0], "a leader", has_leader).await;
+        cluster
+    }
+
+    async fn without_replicas() -> Self {
+        let (mut plane, tasks) = (ControlPlane::start(Options::without_accounts()).await, TaskTracker::new());
+        let first_address = address_of(&plane.server);
+        let first = ApiServer {
+            pid: plane.pids()[1],
+            port: first_address.port(),
+            etcd: plane.etcd.clone(),
+            network: Proxy::start(first_address, &tasks).await,
+        };
+        let second_to_etcd = Proxy::start(address_of(&plane.etcd), &tasks).await;
+        let (etcd, [port]) = (format!("http://{}", second_to_etcd.address), free_ports());
+        let second = ApiServer {
+            pid: plane.start_api_server("second-apiserver", &etcd, port).await,
+            port,
+            etcd,
+            network: Proxy::start(SocketAddr::new(first_address.ip(), port), &tasks).await,
+        };
+        let targets = Targets { http2: first.network.address, http1: first.network.address };
+        tasks.spawn(kubelet::run(plane.client().await));
+        Self {
+            jobs: Creations::watch(&plane.etcd, "jobs", &tasks),
+            pods: Creations::watch(&plane.etcd, "pods", &tasks),
+            plane,
+            servers: [first, second],
+            second_to_etcd,
+            balancer: Balancer::start(targets, &tasks).await,
+        }
+    }
+
+    /// Starts a replica with the default Lease, and waits until it has filled its caches.
+    async fn start_replica(&mut self, name: &str, job_controller: &str) {
+        let built = || env!("CARGO_BIN_EXE_cronjob-controller").into();
+        let mut command = Command::new(std::env::var_os("CRONJOB_FAILED_SERVER_BINARY").unwrap_or_else(built));
+        command.env_clear().args([
+            "run",
+            "--controllers=kubernetes-cronjob,kubernetes-job,kubernetes-ttl-after-finished",
+            "--metrics-bind-address=0",
+            "--health-probe-bind-address=0",
+            "--logging-format=json",
+            &format!("--job-controller={job_controller}"),
+            &format!("--kubeconfig={}", self.plane.admin_kubeconfig().display()),
+            &format!("--master=https://{}", self.balancer.address),
+        ]);
+        self.plane.spawn(name, &mut command);
+        // The CronJobs, the Jobs and the Pods.
+        let has_synced = || (self.plane.logged(name).matches("cache synced").count() >= 3).then_some(());
+        self.plane.eventually(name, "the caches", has_synced).await;
+    }
+
+    fn targets(&self, http1: Server, http2: Server) -> Targets {
+        Targets { http1: self.network(http1).address, http2: self.network(http2).address }
+    }
+
+    /// The proxy between the balancer and `server`.
+    pub(super) fn network(&self, server: Server) -> &Proxy {
+        &self.servers[server as usize].network
+    }
+
+    /// Sends all new connections to `server`.
+    pub(super) fn route_to(&self, server: Server) {
+        self.balancer.set(self.targets(server, server));
+    }
+
+    /// Changes the second server's connection to etcd. The balancer reacts at once.
+    pub(super) fn disturb_etcd_of_second(&self, mode: Mode) {
+        self.second_to_etcd.set(mode);
+        self.route_to(Server::First);
+    }
+
+    /// Ends all faults of the proxies.
+    pub(super) fn repair(&self) {
+        for proxy in [&self.second_to_etcd, self.network(Server::First), self.network(Server::Second)] {
+            proxy.set(Mode::Open);
+        }
+    }
+
+    /// Kills `server` and starts it again. New connections go to the other server.
+    pub(super) async fn restart(&mut self, server: Server) {
+        self.route_to(if server == Server::First { Server::Second } else { Server::First });
+        let ApiServer { pid, port, etcd, .. } = &mut self.servers[server as usize];
+        self.plane.kill(*pid);
+        *pid = self.plane.start_api_server(&format!("restarted-{port}"), etcd, *port).await;
+    }
+
+    /// The connection of each reconnect that a replica has logged, sorted.
+    pub(super) fn reconnects(&self) -> Vec<String> {
+        let warnings = self.logged("reconnecting, because an API server has failed");
+        let mut connections: Vec<_> = warnings.iter().map(|line| line["connection"].as_str().unwrap().into()).collect();
+        connections.sort();
+        connections
+    }
+
+    /// The lines in the replicas' logs whose message begins with `start`.
+    pub(super) fn logged(&self, start: &str) -> Vec<Value> {
+        let logs = self.logs();
+        let lines = logs.lines().filter_map(|line| line.parse::<Value>().ok());
+        lines.filter(|line| line["message"].as_str().is_some_and(|message| message.starts_with(start))).collect()
+    }
+
+    fn logs(&self) -> String {
+        REPLICAS.map(|name| self.plane.logged(name)).join("\n")
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", self.logs());
+        }
+    }
+}
+
+fn address_of(url: &str) -> SocketAddr {
+    url.split_once("://").unwrap().1.parse().unwrap()
+}
