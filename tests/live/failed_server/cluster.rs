@@ -54,6 +54,7 @@ struct ApiServer {
 
 pub(super) struct Cluster {
     pub(super) plane: ControlPlane,
+    pub(super) admin: kube::Client,
     pub(super) jobs: Creations,
     pub(super) pods: Creations,
     servers: [ApiServer; 2],
@@ -103,8 +104,10 @@ impl Cluster {
             network: Proxy::start(SocketAddr::new(first_address.ip(), port), &tasks).await,
         };
         let targets = Targets { http2: first.network.address, http1: first.network.address };
-        tasks.spawn(kubelet::run(plane.client().await));
+        let admin = plane.client().await;
+        tasks.spawn(kubelet::run(admin.clone()));
         Self {
+            admin,
             jobs: Creations::watch(&plane.etcd, "jobs", &tasks),
             pods: Creations::watch(&plane.etcd, "pods", &tasks),
             plane,

@@ -39,8 +39,8 @@ fn seconds(count: u64) -> Duration {
 async fn reconnects_after(placement: Placement, fault: impl FnOnce(&Cluster)) -> Vec<String> {
     let cluster = Cluster::start(placement, "all").await;
     let mut runs = Runs::from_next_minute().await;
-    runs.add_frequent(&cluster, 4);
-    runs.add_daily(&cluster, &[1, 1, 2, 3]);
+    runs.add_frequent(&cluster, 4).await;
+    runs.add_daily(&cluster, &[1, 1, 2, 3]).await;
     runs.sleep_until(55).await;
     let failed_at = runs.now();
     fault(&cluster);
@@ -97,8 +97,8 @@ async fn the_leader_leaves_a_server_that_drops_all_packets() {
 async fn no_run_is_lost_while_both_servers_are_restarted_in_turn() {
     let mut cluster = Cluster::start(Placement::all_on(Second), "all").await;
     let mut runs = Runs::from_next_minute().await;
-    runs.add_frequent(&cluster, 3);
-    runs.add_daily(&cluster, &[1, 1, 2, 2]);
+    runs.add_frequent(&cluster, 3).await;
+    runs.add_daily(&cluster, &[1, 1, 2, 2]).await;
     for (second, server) in [(59, Second), (119, First)] {
         runs.sleep_until(second).await;
         cluster.restart(server).await;
@@ -125,7 +125,7 @@ async fn freeze_etcd_during_pod_creates(frozen_for: Duration) {
     cluster.plane.add_webhook("holding", "pods", hold).await;
     cluster.plane.ctl(&format!("label namespace default {LABEL}=holding"));
     let mut runs = Runs::from_next_minute().await;
-    runs.add_daily(&cluster, &[0, 0, 0]);
+    runs.add_daily(&cluster, &[0, 0, 0]).await;
     runs.sleep_until(0).await;
     drop(timeout(seconds(9), arrived.acquire_many(3)).await.expect("three creates are in flight"));
     let failed_at = runs.now();
@@ -189,7 +189,7 @@ async fn faults_that_all_servers_share_cause_no_reconnect() {
     cluster.plane.add_webhook("hanging", "jobs,pods", |_request| std::future::pending()).await;
     cluster.plane.ctl(&format!("label namespace default {LABEL}=hanging"));
     let mut runs = Runs::from_next_minute().await;
-    runs.add_daily(&cluster, &[0; 20]);
+    runs.add_daily(&cluster, &[0; 20]).await;
     runs.sleep_until(45).await;
     cluster.plane.ctl(&format!("label namespace default {LABEL}-"));
     assert_eq!(cluster.reconnects(), [""; 0], "a hanging webhook");

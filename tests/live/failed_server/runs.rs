@@ -4,10 +4,14 @@ use std::time::Duration;
 
 use chrono::{DateTime, DurationRound, TimeDelta, Utc};
 use cronjob_controller::clock::Clock;
+use http::Method;
 use serde_json::{Value, json};
 
 use super::cluster::Cluster;
 use crate::support::installed::pod_template;
+use crate::support::request::request;
+
+const CRONJOBS: &str = "/apis/batch/v1/namespaces/default/cronjobs";
 
 /// Times are given in seconds after the first scheduled time.
 pub(super) struct Runs {
@@ -32,7 +36,7 @@ impl Runs {
     }
 
     /// Creates five CronJobs that run every minute, and expects their runs up to `last_minute`.
-    pub(super) fn add_frequent(&mut self, cluster: &Cluster, last_minute: i64) {
+    pub(super) async fn add_frequent(&mut self, cluster: &Cluster, last_minute: i64) {
         let ttl = json!({"spec": {"ttlSecondsAfterFinished": 0}});
         for (name, spec) in [
             ("allow", json!({})),
@@ -41,18 +45,27 @@ impl Runs {
             ("ttl", json!({"jobTemplate": ttl})),
             ("deadline", json!({"startingDeadlineSeconds": 30})),
         ] {
-            create(cluster, name, "* * * * *", spec);
+            self.create(cluster, name, "* * * * *", spec).await;
             (0..=last_minute).for_each(|minute| self.expect(name, minute));
         }
     }
 
     /// Creates one daily CronJob for each of `minutes`.
-    pub(super) fn add_daily(&mut self, cluster: &Cluster, minutes: &[i64]) {
+    pub(super) async fn add_daily(&mut self, cluster: &Cluster, minutes: &[i64]) {
         for (index, minute) in minutes.iter().enumerate() {
             let (name, time) = (format!("daily{index}"), self.first + TimeDelta::minutes(*minute));
-            create(cluster, &name, &time.format("%M %H * * *").to_string(), json!({}));
+            self.create(cluster, &name, &time.format("%M %H * * *").to_string(), json!({})).await;
             self.expect(&name, *minute);
         }
+    }
+
+    async fn create(&self, cluster: &Cluster, name: &str, schedule: &str, mut spec: Value) {
+        spec["schedule"] = schedule.into();
+        spec["timeZone"] = "Etc/UTC".into();
+        spec["jobTemplate"]["spec"]["template"] = pod_template("complete");
+        let cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": spec});
+        request(&cluster.admin, Method::POST, CRONJOBS, &cronjob).await.unwrap();
+        assert!(self.now() < 0.0, "the machine is too slow to create {name} before its first run");
     }
 
     fn expect(&mut self, cronjob: &str, minute: i64) {
@@ -82,12 +95,4 @@ impl Runs {
     pub(super) fn now(&self) -> f64 {
         (Clock::system().wall() - self.first).as_seconds_f64()
     }
-}
-
-fn create(cluster: &Cluster, name: &str, schedule: &str, mut spec: Value) {
-    spec["schedule"] = schedule.into();
-    spec["timeZone"] = "Etc/UTC".into();
-    spec["jobTemplate"]["spec"]["template"] = pod_template("complete");
-    let cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": spec});
-    cluster.plane.send("create", &cronjob);
 }
