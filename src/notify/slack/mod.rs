@@ -8,6 +8,7 @@ mod likeness;
 mod outbreak;
 mod outbreaks;
 mod report;
+mod swings;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

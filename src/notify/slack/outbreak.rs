@@ -1,7 +1,8 @@
 //! One *outbreak*: the CronJobs whose problems are alike, and when Slack hears more about them.
 //!
 //! The news of a member waits until it is *released*. In a small outbreak that happens at once. A large one has one
-//! clock, its last post. Only its first few causes, its first end and the news that it has doubled do not wait for that.
+//! clock, its last post. Its first few causes, its first end and the news that it is twice as large as ever never wait
+//! for that. Nor do [`Swings`], as long as their budget lasts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +10,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::swings::Swings;
 use crate::model::{CauseKey, Flavor, Notification, ObjectKey, WallTime};
+use crate::notify::protocol::Alerts;
 
 /// The news of an outbreak with fewer CronJobs waits for no update.
 pub(super) const LARGE_FROM: usize = 5;
@@ -87,6 +90,11 @@ impl Member {
         matches!(self.turn, Turn::Waiting(_))
     }
 
+    /// Whether it waits with more than a reminder.
+    fn has_news(&self) -> bool {
+        self.turn == Turn::Waiting(NEWS_AFTER)
+    }
+
     /// Whether an entry counts it. After its all-clear it is past, unless that is among those `being_sent`.
     pub(super) fn is_counted_with(&self, being_sent: &BTreeSet<u64>) -> bool {
         self.condition == Condition::Broken || self.all_clear.is_none_or(|all_clear| being_sent.contains(&all_clear))
@@ -100,7 +108,7 @@ impl Member {
             Condition::Acknowledged | Condition::Recovered | Condition::Deleted => false,
         };
         let is_same = self.has_cause(cause) && self.has_lapse == problem.lapse.is_some() && !problem.is_follow_up;
-        has_lasted && is_same && self.turn != Turn::Waiting(NEWS_AFTER)
+        has_lasted && is_same && !self.has_news()
     }
 
     fn update(&mut self, condition: Condition, notification: &Notification, now: Instant) {
@@ -122,13 +130,14 @@ pub(super) struct Outbreak {
     last_post: Option<Instant>,
     /// The highest [`Self::size`] at a post. It starts again at the first end only, or flapping would skip every wait.
     largest_posted: usize,
+    swings: Swings,
     all_clears: u64,
 }
 
 impl Outbreak {
     pub(super) fn new(is_lapse: bool) -> Self {
-        let (members, told) = Default::default();
-        Self { members, is_lapse, told, has_told_end: false, last_post: None, largest_posted: 0, all_clears: 0 }
+        let (members, told, swings) = Default::default();
+        Self { members, is_lapse, told, has_told_end: false, last_post: None, largest_posted: 0, swings, all_clears: 0 }
     }
 
     /// How many members have not ended.
@@ -136,8 +145,19 @@ impl Outbreak {
         self.members.values().filter(|member| !member.condition.has_ended()).count()
     }
 
-    fn has_doubled(&self) -> bool {
+    fn is_twice_as_large_as_ever(&self) -> bool {
         self.size() >= LARGE_FROM.max(2 * self.largest_posted)
+    }
+
+    /// The members that are broken, as far as the receiver knows.
+    fn broken(&self) -> impl Iterator<Item = &Member> {
+        self.members.values().filter(|member| matches!(member.condition, Condition::Broken | Condition::Untracked))
+    }
+
+    fn on_member_broken(&mut self) {
+        if self.broken().take(LARGE_FROM).count() == LARGE_FROM {
+            self.swings.on_large_outage();
+        }
     }
 
     pub(super) fn is_large(&self) -> bool {
@@ -190,6 +210,26 @@ impl Outbreak {
         };
         member.update(condition, problem, now);
         self.members.insert(id, member);
+        self.on_member_broken();
+    }
+
+    /// Takes in the alerts of a member, and returns whether they show that it was suspended or resumed.
+    pub(super) fn on_alerts(&mut self, id: &MemberId, alerts: &Alerts<'_>) -> bool {
+        let Some(member) = self.members.get_mut(id) else { return false };
+        let lapse_of = |notification: &Notification| notification.lapse.as_ref().map(|lapse| lapse.kind);
+        let own = lapse_of(&member.problem);
+        member.has_lapse = own.is_some() && alerts.firing.iter().any(|alert| lapse_of(&alert.notification) == own);
+        match (member.condition, alerts.firing) {
+            (Condition::Broken, []) if !alerts.has_recovered => {
+                member.condition = Condition::Acknowledged;
+            }
+            (Condition::Acknowledged, [_, ..]) => {
+                member.condition = Condition::Broken;
+                self.on_member_broken();
+            }
+            _ => return false,
+        }
+        true
     }
 
     pub(super) fn on_end(&mut self, notification: &Notification, now: Instant) {
@@ -207,24 +247,40 @@ impl Outbreak {
         self.members.values().all(|member| member.condition != Condition::Broken)
     }
 
+    fn members_of<'a>(&'a self, ids: &'a [MemberId]) -> impl Iterator<Item = &'a Member> + Clone {
+        ids.iter().filter_map(|id| self.members.get(id))
+    }
+
+    /// Whether the post about the `waiting` members would be an all-clear.
+    fn is_end(&self, waiting: &[MemberId]) -> bool {
+        self.is_over() && self.members_of(waiting).any(|member| member.condition.has_ended())
+    }
+
     /// When the news of the `waiting` members is due.
     pub(super) fn due(&self, waiting: &[MemberId], now: Instant) -> Instant {
-        let waiting = waiting.iter().filter_map(|id| self.members.get(id));
-        let is_first_end = !self.has_told_end && self.is_over();
-        let has_doubled = self.has_doubled();
-        let due_for = |member: &Member| {
-            let skips_wait = has_doubled || self.is_prompt(member) || is_first_end && member.condition.has_ended();
-            match member.turn {
-                Turn::Waiting(wait) if !skips_wait => self.after_last_post(wait, now),
-                _ => now,
-            }
-        };
-        let due = waiting.clone().map(due_for).min().unwrap_or(now);
-        let arrivals = waiting.map(|member| member.notified);
+        let mut due = self.due_without_swing(waiting, now);
+        let has_news = self.members_of(waiting).any(Member::has_news);
+        if has_news && self.swings.is_swing(self.broken().count(), self.is_end(waiting)) {
+            due = due.min(self.swings.next_early_post(now));
+        }
+        let arrivals = self.members_of(waiting).map(|member| member.notified);
         match (arrivals.clone().min(), arrivals.max()) {
             (Some(first), Some(last)) if self.is_lapse => due.max((last + GATHER_FOR).min(first + GATHER_AT_MOST)),
             _ => due,
         }
+    }
+
+    /// From when a post about the `waiting` members needs nothing of the budget for swings.
+    fn due_without_swing(&self, waiting: &[MemberId], now: Instant) -> Instant {
+        let is_first_end = !self.has_told_end && self.is_end(waiting);
+        if is_first_end || self.is_twice_as_large_as_ever() {
+            return now;
+        }
+        let due_for = |member: &Member| match member.turn {
+            Turn::Waiting(wait) if !self.is_prompt(member) => self.after_last_post(wait, now),
+            _ => now,
+        };
+        self.members_of(waiting).map(due_for).min().unwrap_or(now)
     }
 
     /// Releases the news of the `waiting` members.
@@ -232,10 +288,14 @@ impl Outbreak {
         if waiting.is_empty() {
             return;
         }
-        let has_ended = |id| self.members.get(id).is_some_and(|member: &Member| member.condition.has_ended());
-        if self.is_over() && waiting.iter().any(has_ended) {
+        if now < self.due_without_swing(waiting, now) {
+            self.swings.on_early_post(now);
+        }
+        let is_end = self.is_end(waiting);
+        if is_end {
             self.on_all_clear();
         }
+        self.swings.on_post(self.broken().count(), is_end);
         self.largest_posted = self.largest_posted.max(self.size());
         self.last_post = Some(now);
         for id in waiting {

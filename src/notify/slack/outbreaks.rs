@@ -112,19 +112,11 @@ impl Outbreaks {
     /// Takes in the alerts of a CronJob, and returns whether that has changed an outbreak.
     pub(super) fn on_alerts(&mut self, alerts: &Alerts<'_>) -> bool {
         let id = &(alerts.cronjob.0, alerts.cronjob.1.clone());
-        let Some(member) = self.outbreak_mut(id).and_then(|outbreak| outbreak.members.get_mut(id)) else {
-            return false;
-        };
-        let lapse_of = |notification: &Notification| notification.lapse.as_ref().map(|lapse| lapse.kind);
-        let own = lapse_of(&member.problem);
-        member.has_lapse = own.is_some() && alerts.firing.iter().any(|alert| lapse_of(&alert.notification) == own);
-        member.condition = match (member.condition, alerts.firing) {
-            (Condition::Broken, []) if !alerts.has_recovered => Condition::Acknowledged,
-            (Condition::Acknowledged, [_, ..]) => Condition::Broken,
-            _ => return false,
-        };
-        self.hold = None;
-        true
+        let has_changed = self.outbreak_mut(id).is_some_and(|outbreak| outbreak.on_alerts(id, alerts));
+        if has_changed {
+            self.hold = None;
+        }
+        has_changed
     }
 
     pub(super) fn stop_holding(&mut self) {

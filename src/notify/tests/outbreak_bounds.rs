@@ -141,7 +141,7 @@ proptest! {
 
     #[test]
     #[ignore = "slow"]
-    fn news_arrives_within_330_seconds_in_18_posts_an_hour_plus_the_doublings_and_reminders_in_25_a_day(members in members()) {
+    fn news_arrives_within_330_seconds_in_30_posts_an_hour_plus_the_doublings_and_reminders_in_25_a_day(members in members()) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let times_s = runtime.block_on(play(&members));
         let count = |from_s: u64, hours: u64| {
@@ -153,7 +153,7 @@ proptest! {
         // Fewer than five are not paced.
         let broken = broken_over_time(&members);
         let Some(large) = broken.iter().position(|(_, count)| *count >= 5) else { return Ok(()) };
-        let (large_s, most_posts) = (broken[large].0, 18 + doublings(&broken[large..]));
+        let (large_s, most_posts) = (broken[large].0, 30 + doublings(&broken[large..]));
         for at_s in times_s.iter().filter(|at_s| **at_s >= large_s) {
             prop_assert!(count(*at_s, 1) <= most_posts, "{times_s:?}");
             if stays_large && *at_s > last_news_s { prop_assert!(count(*at_s, 24) <= 25, "{times_s:?}"); }

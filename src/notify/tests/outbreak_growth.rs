@@ -96,20 +96,6 @@ async fn a_second_outage_within_the_hour_is_posted_at_once_and_counts_only_its_o
 }
 
 #[tokio::test(start_paused = true)]
-async fn flapping_skips_the_clock_only_once_more() {
-    let rig = rig();
-    for round in 0..30 {
-        (0..10).for_each(|index| relapse(&rig, index, 2 * round + 1));
-        sleep_secs(60).await;
-        recover(&rig, 0..10, 2 * round + 2);
-        sleep_secs(60).await;
-    }
-    let minutes = Vec::from_iter(posts(&rig).iter().map(|(minute, _)| *minute));
-    assert_eq!(minutes[..4], [0, 1, 2, 7]);
-    assert!(minutes[2..].windows(2).all(|pair| pair[1] - pair[0] >= 5), "{minutes:?}");
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_failure_after_the_all_clear_waits_for_the_clock_and_recovers_alone() {
     let rig = rig();
     refuse(&rig, 0..6);

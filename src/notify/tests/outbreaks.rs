@@ -145,7 +145,7 @@ async fn the_end_is_told_at_once_but_a_relapse_and_its_end_wait_within_the_hour(
     refuse(&rig, 0, 5);
     sleep_secs(60).await;
     let posts = posts(&rig);
-    assert_eq!(Vec::from_iter(posts.iter().map(|(minute, _)| *minute)), [0, 5, 6, 11, 16, 77]);
+    assert_eq!(Vec::from_iter(posts.iter().map(|(minute, _)| *minute)), [0, 1, 6, 11, 16, 77]);
     assert!(posts[1].1.contains("Run them again: `kubectl cron trigger --failed -n team-0 sync-5`"), "{posts:#?}");
     assert!(posts[2].1.starts_with("*5 CronJobs recovered*, 1 deleted without recovering\n"), "{posts:#?}");
     assert!(posts[3].1.starts_with("*1 CronJob failed*"), "{posts:#?}");
@@ -157,12 +157,12 @@ async fn a_suspended_cronjob_is_not_broken_and_does_not_delay_the_end() {
     let rig = rig();
     (0..6).for_each(|index| refuse(&rig, index, 1));
     sleep_secs(60).await;
-    (0..5).for_each(|index| _ = rig.send(&cronjob(index), 2, Recovered));
+    (0..2).for_each(|index| _ = rig.send(&cronjob(index), 2, Recovered));
     sleep_secs(30).await;
-    rig.set_alert(&cronjob(5), None);
+    (2..6).for_each(|index| rig.set_alert(&cronjob(index), None));
     sleep_secs(1).await;
     let end = &posts(&rig)[1].1;
-    assert!(end.starts_with("*5 CronJobs recovered*, 1 suspended") && !end.contains("trigger"), "{end}");
+    assert!(end.starts_with("*2 CronJobs recovered*, 4 suspended") && !end.contains("trigger"), "{end}");
 }
 
 #[tokio::test(start_paused = true)]
