@@ -79,6 +79,9 @@ pub(super) struct Member {
     pub(super) notified: Instant,
     /// The number of the all-clear that has covered its present condition.
     pub(super) all_clear: Option<u64>,
+    /// The outage in which it was suspended, as the number of all-clears before that. It outlasts a resumption and the
+    /// recovery, because the post about the recovery counts those that were suspended with it.
+    pub(super) suspended_in: Option<u64>,
 }
 
 impl Member {
@@ -98,6 +101,11 @@ impl Member {
     /// Whether an entry counts it. After its all-clear it is past, unless that is among those `being_sent`.
     pub(super) fn is_counted_with(&self, being_sent: &BTreeSet<u64>) -> bool {
         self.condition == Condition::Broken || self.all_clear.is_none_or(|all_clear| being_sent.contains(&all_clear))
+    }
+
+    /// Whether it is still suspended, and has been since one of these `outages`.
+    pub(super) fn is_suspended_since(&self, outages: &BTreeSet<u64>) -> bool {
+        self.condition == Condition::Acknowledged && self.suspended_in.is_some_and(|outage| outages.contains(&outage))
     }
 
     /// Whether `problem` only repeats what has been released.
@@ -196,6 +204,8 @@ impl Outbreak {
             since = since.min(known.since);
         }
         let is_reminder = known.as_ref().is_some_and(|known| known.is_reminded_by(problem, &cause));
+        let unrepaired = known.as_ref().filter(|known| !known.condition.has_ended());
+        let suspended_in = unrepaired.and_then(|known| known.suspended_in);
         let ids = known.map(|known| known.ids).unwrap_or_default();
         let mut member = Member {
             cause,
@@ -207,6 +217,7 @@ impl Outbreak {
             ids,
             notified: now,
             all_clear: None,
+            suspended_in,
         };
         member.update(condition, problem, now);
         self.members.insert(id, member);
@@ -222,6 +233,7 @@ impl Outbreak {
         match (member.condition, alerts.firing) {
             (Condition::Broken, []) if !alerts.has_recovered => {
                 member.condition = Condition::Acknowledged;
+                member.suspended_in.get_or_insert(self.all_clears);
             }
             (Condition::Acknowledged, [_, ..]) => {
                 member.condition = Condition::Broken;

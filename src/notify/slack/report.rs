@@ -27,6 +27,9 @@ const MAX_COMMANDS_BYTES: usize = 600;
 pub(super) struct Report {
     /// All that have had one of those causes and that no earlier all-clear has covered, sorted.
     pub(super) members: Vec<Member>,
+    /// How many others were suspended with one whose end is in `news`, and still are. An earlier all-clear has covered
+    /// them, so they are no part of a new outage.
+    still_suspended: usize,
     /// How many have had one of those causes, also before an earlier all-clear.
     pub(super) ever_affected: usize,
     /// Those that the update is about, in the order of their notifications.
@@ -63,8 +66,12 @@ impl Report {
         let all_clears = BTreeSet::from_iter(news.iter().filter_map(|member| member.all_clear));
         let is_new = news.iter().any(|member| member.turn == Turn::First);
         let covered = outbreak.members.values().filter(is_covered);
+        let past = covered.clone().filter(|member| !member.is_counted_with(&all_clears));
+        let ended = news.iter().filter(|member| member.condition.has_ended());
+        let outages = BTreeSet::from_iter(ended.filter_map(|member| member.suspended_in));
         Self {
             members: covered.clone().filter(|member| member.is_counted_with(&all_clears)).cloned().collect(),
+            still_suspended: past.filter(|member| member.is_suspended_since(&outages)).count(),
             ever_affected: covered.count(),
             news,
             has_several_causes,
@@ -153,13 +160,13 @@ impl Report {
     }
 
     fn outcome(&self) -> String {
-        let mut parts = vec![format!("*{} recovered*", count(self.in_condition(Condition::Recovered).len()))];
-        for (condition, words) in [
-            (Condition::Deleted, "deleted without recovering"),
-            (Condition::Acknowledged, "suspended or no longer watched"),
-            (Condition::Broken, "still broken"),
+        let number = |condition| self.in_condition(condition).len();
+        let mut parts = vec![format!("*{} recovered*", count(number(Condition::Recovered)))];
+        for (cronjobs, words) in [
+            (number(Condition::Deleted), "deleted without recovering"),
+            (number(Condition::Acknowledged) + self.still_suspended, "suspended or no longer watched"),
+            (number(Condition::Broken), "still broken"),
         ] {
-            let cronjobs = self.in_condition(condition).len();
             if cronjobs > 0 {
                 parts.push(format!("{cronjobs} {words}"));
             }

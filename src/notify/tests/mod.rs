@@ -9,6 +9,7 @@ mod formats;
 mod loopback;
 mod outbreak_bounds;
 mod outbreak_growth;
+mod outbreak_suspensions;
 mod outbreak_swings;
 mod outbreaks;
 mod outdated;
