@@ -320,8 +320,12 @@ impl<'a> PodView<'a> {
                 Diagnosis { object: image, message, ..FailureKind::ImagePull.into() }
             }
             "CreateContainerConfigError" | "CreateContainerError" | "PreCreateHookError" => {
-                text::missing_object(&waiting.message)
-                    .unwrap_or(Diagnosis { message, ..FailureKind::ContainerConfig.into() })
+                let detail = text::config_detail(&waiting.message);
+                text::missing_object(&waiting.message).unwrap_or(Diagnosis {
+                    message,
+                    detail,
+                    ..FailureKind::ContainerConfig.into()
+                })
             }
             "RunContainerError" | "PreStartHookError" => {
                 Diagnosis { message: self.start_error(waiting), ..FailureKind::StartError.into() }

@@ -81,6 +81,13 @@ pub(super) fn eviction_detail(message: &str) -> Option<CauseDetail> {
     }
 }
 
+/// Recognizes the kubelet's messages about a container that violates `runAsNonRoot`.
+pub(super) fn config_detail(message: &str) -> Option<CauseDetail> {
+    let is_violation = message.starts_with("container has runAsNonRoot and image ")
+        || message.starts_with("container's runAsUser breaks non-root policy");
+    is_violation.then_some(CauseDetail::RunAsNonRoot)
+}
+
 /// Recognizes the scheduler messages that need their own advice.
 pub(super) fn scheduling_detail(message: &str) -> Option<CauseDetail> {
     if message.contains(" can possibly be assigned to ") || message.starts_with("pod group is not ready") {

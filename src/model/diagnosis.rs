@@ -60,6 +60,8 @@ named! {
         Gang "Gang",
         /// The container's postStart hook failed.
         PostStartHook "PostStartHook",
+        /// The container has `runAsNonRoot`, and its user is root or has no numeric ID.
+        RunAsNonRoot "RunAsNonRoot",
         /// The Job waits in a Volcano queue.
         NotAdmitted "NotAdmitted",
     }

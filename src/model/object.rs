@@ -141,6 +141,11 @@ impl JobObject {
         self.progress.as_ref()?.managed_by.as_deref()
     }
 
+    /// Whether it starts no further attempt, because it has failed, is aborted or is being deleted.
+    pub(crate) fn has_given_up(&self) -> bool {
+        self.deleting || matches!(self.state(), Some(JobState::Failed | JobState::Aborted))
+    }
+
     /// Whether it waits in a Volcano queue, or for Volcano to create its Pods.
     pub(crate) fn is_queued(&self) -> bool {
         self.progress.as_ref().is_some_and(|progress| progress.state == JobState::Held && progress.condition.is_none())

@@ -67,6 +67,7 @@ impl Analysis<'_> {
             advice.extend(self.remedy(run));
             if self.manual_fix(run).is_none() {
                 advice.extend(self.for_job(run));
+                advice.extend(self.for_unstarted_job(run));
             }
             advice.extend(self.for_lost_output(run));
             advice.extend(self.for_aborted_job(run));
@@ -118,9 +119,9 @@ impl Analysis<'_> {
     /// For a stuck Job that the advice on the `explained` run does not cover. It keeps the CronJob unhealthy, whatever
     /// the outcome of that run.
     fn for_stuck_job(&self, explained: Option<&Run>) -> Option<Vec<Advice>> {
-        let stuck = self.assess().stuck?.job?;
+        let stuck = self.stuck_run()?;
         let is_covered = explained.is_some_and(|run| stuck.job == run.job || stuck.job == run.blocked_by);
-        if stuck.outcome != RunOutcome::Running || is_covered {
+        if is_covered {
             return None;
         }
         let job = self.snapshot.job_of(&stuck)?;

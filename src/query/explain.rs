@@ -180,8 +180,7 @@ impl Analysis<'_> {
         if !is_about_present || explained.outcome.is_failure() {
             return None;
         }
-        let stuck = self.assess().stuck?.job?;
-        (stuck.outcome == RunOutcome::Running && stuck.job != explained.job).then_some(*stuck)
+        self.stuck_run().filter(|stuck| stuck.job != explained.job)
     }
 
     /// The active run that keeps `run` from starting.

@@ -38,6 +38,9 @@ pub(super) fn of(cause: &Diagnosis, flavor: Flavor) -> Option<String> {
             let name = object.unwrap_or("the missing object");
             return Some(format!("Create {name} in the CronJob's namespace, or correct its name in the Job template."));
         }
+        (ContainerConfig, Some(RunAsNonRoot)) => {
+            "Set a numeric runAsUser other than 0 in the securityContext, so that the container meets runAsNonRoot."
+        }
         (Unschedulable, Some(NotAdmitted)) => {
             "Lower the Job's requests or minAvailable, or give its queue more capacity."
         }

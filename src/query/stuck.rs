@@ -1,5 +1,5 @@
 //! Advice for a run with a diagnosed cause or a stuck Job. The standard advice in `remedy` is to change the CronJob,
-//! which does not help in two cases: a Pod on a lost node, and a Job that still has an outdated template.
+//! which helps neither a Pod on a lost node nor a Job that already exists, because that keeps its template.
 
 use super::advice::{advise, suggest, suggest_kubectl};
 use super::analysis::Analysis;
@@ -48,6 +48,39 @@ impl Analysis<'_> {
             format!("The CronJob no longer names {}, but its Jobs keep the old template. Delete them", outdated.object),
             self.kubectl("delete job", &outdated.jobs.join(" ")),
         ))
+    }
+
+    /// What follows the remedy if the Job of `run` is reported as stuck, and none of its Pods has started. The remedy
+    /// may lie in the cluster or in the CronJob, and only the user knows which they have changed.
+    pub(super) fn for_unstarted_job(&self, run: &Run) -> Vec<Advice> {
+        let Some(job) = self.snapshot.job_of(run) else { return Vec::new() };
+        if !self.has_yet_to_start(run, job) || self.stuck_run().is_none_or(|stuck| stuck.job != run.job) {
+            return Vec::new();
+        }
+        let name = &job.key.name;
+        vec![
+            advise(format!(
+                "Job {name} starts by itself once the cluster can run it. An edit of the CronJob does not change \
+                 this Job."
+            )),
+            suggest_kubectl("Only after such an edit, delete the Job", self.kubectl("delete job", name)),
+            suggest("Then start the run again", self.command("trigger")),
+        ]
+    }
+
+    /// The active run whose Job is reported as stuck.
+    pub(super) fn stuck_run(&self) -> Option<Run> {
+        let run = *self.assess().stuck?.job?;
+        (run.outcome == RunOutcome::Running).then_some(run)
+    }
+
+    /// Whether no Pod of `job` has started, and one still can.
+    fn has_yet_to_start(&self, run: &Run, job: &JobObject) -> bool {
+        if job.has_given_up() {
+            return false;
+        }
+        // A stuck Pod that a user has deleted counts as failed, after which the run is no longer pending.
+        if self.evidence.knows_pods_of(job) { !self.evidence.has_started_pod(job) } else { run.is_pending }
     }
 
     /// Whether `cause` is a disruption, and the Job template already has the retry policy that the standard advice asks

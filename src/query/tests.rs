@@ -4,6 +4,7 @@
 mod recordings;
 mod recoveries;
 mod reruns;
+mod stuck;
 mod waiting;
 
 use std::sync::Arc;

@@ -86,7 +86,7 @@ async fn after_the_image_is_corrected_every_job_with_the_old_template_is_named()
     let (newer, _) = active_job(&cluster, &cronjob, cluster.due, no_image()).await;
     let output = explain(&cluster);
     assert_shows(&output, &["keep the old template", &format!("delete job.batch {older} {newer} -n shop"), "Pending"]);
-    assert!(!output.contains("Running"), "{output}");
+    assert!(!output.contains("Running") && output.matches("delete job").count() == 1, "{output}");
 
     cronjob["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0]["image"] = "i".into();
     cluster.store(&cronjob);

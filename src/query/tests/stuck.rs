@@ -1,0 +1,108 @@
+//! The advice for a Job that is stuck before any of its Pods has started.
+
+use super::*;
+
+/// The Job of 08:00 has a Pod that is not ready.
+fn unready() -> Case {
+    let mut case = Case::built_in().last_success("07:05").job("08:00", None);
+    case.jobs[0]["status"] = json!({"active": 1, "ready": 0});
+    case
+}
+
+fn config_error(message: &str) -> Evidence {
+    let state = json!({"waiting": {"reason": "CreateContainerConfigError", "message": message}});
+    pod_in("Pending", "containerStatuses", state)
+}
+
+fn with_pod(status: Value) -> Evidence {
+    let pod = json!({"metadata": {"name": "p", "creationTimestamp": at("08:00")}, "status": status});
+    let mut evidence = Evidence::default();
+    evidence.add_pods(&"08:00".into(), vec![PodAttempt::decode(&pod.to_string(), &Default::default()).unwrap().into()]);
+    evidence
+}
+
+fn too_large() -> Evidence {
+    let condition = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable",
+        "message": "0/1 nodes are available: 1 Insufficient cpu."});
+    with_pod(json!({"phase": "Pending", "conditions": [condition]}))
+}
+
+/// Each piece of advice as a line, with `JOB` for the name of the Job of 08:00.
+fn advice(case: &Case, now: &str, evidence: &Evidence) -> Vec<String> {
+    let line = |advice: Advice| match advice.command {
+        Some(command) => format!("{}: {command}", advice.text),
+        None => advice.text,
+    };
+    let advice = case.snapshot().explain(as_of(now), None, evidence).advice;
+    advice.into_iter().map(|advice| line(advice).replace(&job_name("c", at("08:00")), "JOB")).collect()
+}
+
+fn count(lines: &[String], part: &str) -> usize {
+    lines.iter().filter(|line| line.contains(part)).count()
+}
+
+#[test]
+fn the_remedy_for_a_stuck_job_is_followed_by_what_an_edit_needs() {
+    let expected = [
+        "Lower the Pod's requests, loosen its node constraints, or add a node that fits.",
+        "Inspect the Job: describe job.batch JOB -n n",
+        "Job JOB starts by itself once the cluster can run it. An edit of the CronJob does not change this Job.",
+        "Only after such an edit, delete the Job: delete job.batch JOB -n n",
+        "Then start the run again: trigger c -n n",
+    ];
+    assert_eq!(advice(&unready(), "08:06", &too_large()), expected);
+    // An autoscaler still has time to add a node.
+    assert_eq!(advice(&unready(), "08:04", &too_large()), expected[..2]);
+}
+
+#[test]
+fn a_job_gets_that_advice_without_a_cause_without_a_pod_and_after_its_pod_was_deleted() {
+    let creating = pod_in("Pending", "containerStatuses", json!({"waiting": {"reason": "ContainerCreating"}}));
+    for (status, evidence) in [
+        (json!({"active": 1, "ready": 0}), creating),
+        (json!({}), Evidence::default()),
+        (json!({"active": 1, "ready": 0, "failed": 1}), too_large()),
+    ] {
+        let mut case = unready();
+        case.jobs[0]["status"] = status;
+        let lines = advice(&case, "08:06", &evidence);
+        assert_eq!((count(&lines, "starts by itself"), count(&lines, "delete job")), (1, 1), "{lines:#?}");
+    }
+}
+
+#[test]
+fn a_job_that_has_started_or_failed_does_not_get_that_advice() {
+    let ended = json!({"terminated": {"exitCode": 0, "startedAt": at("08:00"), "finishedAt": at("08:00")}});
+    let after_init = with_pod(json!({"phase": "Pending", "initContainerStatuses": [{"name": "init", "state": ended}],
+        "containerStatuses": [{"name": "main", "state": {"waiting": {"reason": "ErrImagePull"}}}]}));
+    let mut failed = unready();
+    failed.jobs[0]["status"]["conditions"] = json!([{"type": "FailureTarget", "status": "True",
+        "reason": "DeadlineExceeded", "lastTransitionTime": at("08:01")}]);
+    for (case, evidence) in [(unready(), after_init), (failed, too_large())] {
+        assert_eq!(case.snapshot().summary(as_of("08:10"), &evidence).health, Health::Blocked);
+        let lines = advice(&case, "08:10", &evidence);
+        assert_eq!((count(&lines, "starts by itself"), count(&lines, "delete job")), (0, 0), "{lines:#?}");
+    }
+}
+
+#[test]
+fn the_deletion_of_a_job_that_blocks_the_next_run_is_advised_once() {
+    let lines = advice(&unready().spec("concurrencyPolicy", "Forbid"), "09:10", &too_large());
+    assert_eq!((count(&lines, "starts by itself"), count(&lines, "delete job")), (0, 1), "{lines:#?}");
+}
+
+#[test]
+fn the_remedy_for_a_violation_of_run_as_non_root_is_a_numeric_user() {
+    // With long names, the stored message has lost its start.
+    let place = format!("(pod: \"{0}_{0}({0})\", container: {0})", "a".repeat(60));
+    for (message, is_violation) in [
+        ("container has runAsNonRoot and image will run as root", true),
+        ("container has runAsNonRoot and image has non-numeric user (app), cannot verify user is non-root", true),
+        ("container's runAsUser breaks non-root policy", true),
+        ("couldn't find key runAsNonRoot in ConfigMap n/settings", false),
+    ] {
+        let lines = advice(&unready(), "08:02", &config_error(&format!("{message} {place}")));
+        assert_eq!(lines[0].contains("numeric runAsUser"), is_violation, "{lines:#?}");
+        assert_eq!(count(&lines, "An edit of the CronJob does not change"), 1, "{lines:#?}");
+    }
+}
