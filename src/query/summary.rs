@@ -41,6 +41,7 @@ impl Analysis<'_> {
             observed: self.snapshot.is_observed(),
             health: assessment.health(),
             cause: assessment.shown.as_ref().and_then(|reason| reason.cause.clone()),
+            retry_cause: self.running().find_map(|run| self.retry_cause(run)),
             stored_line: self.stored_line(&assessment),
             problem,
             message: assessment.shown.map(|reason| reason.message),
@@ -52,6 +53,14 @@ impl Analysis<'_> {
             open_requests: cronjob.open_requests().map(|request| request.id.clone()).collect(),
             last_30_days: self.past_days(),
         }
+    }
+
+    /// The kind of failure after which the Job of the active `run` tries again.
+    fn retry_cause(&self, run: &Run) -> Option<&'static str> {
+        if run.cause.as_ref()?.kind.is_obstacle() || self.snapshot.job_of(run)?.has_given_up() {
+            return None;
+        }
+        run.cause_kind()
     }
 
     fn stored_line(&self, assessment: &Assessment) -> Option<String> {

@@ -27,6 +27,9 @@ pub(crate) struct CronJobSummary {
     /// The diagnosis behind `message` in one word, such as `OOMKilled`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cause: Option<String>,
+    /// Why the last attempt of an active Job has failed, in one word, if that Job tries again.
+    #[serde(skip)]
+    pub(crate) retry_cause: Option<&'static str>,
     /// Why it is not healthy.
     pub(crate) message: Option<String>,
     /// If it is unhealthy, the line of the stored output that most likely names the cause.

@@ -95,6 +95,30 @@ async fn after_the_image_is_corrected_every_job_with_the_old_template_is_named()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn list_shows_why_a_job_retries_until_the_job_has_failed() {
+    let cluster = Cluster::start().await;
+    let cronjob = task(&cluster, json!({})).await;
+    let mut restarting = status("Running", ended(0, "Completed"), waiting("CrashLoopBackOff"));
+    restarting["containerStatuses"][0]["restartCount"] = 3.into();
+    restarting["containerStatuses"][0]["lastState"] = ended(137, "OOMKilled");
+    let (name, _) = active_job(&cluster, &cronjob, cluster.due, restarting).await;
+    let jobs = find("batch", "v1", "jobs").unwrap();
+    let mut job = cluster.sandbox.get(jobs, "shop", &name).unwrap();
+    job["status"]["ready"] = 0.into();
+    assert!(cluster.sandbox.store_unvalidated(jobs, &job));
+    assert_shows(&cluster.run("list task", 0).0, &["Healthy", "Running", "CAUSE", "OOMKilled (retrying)"]);
+    let listed = cluster.run("list task -o json", 0).0;
+    let item = &listed.parse::<Value>().unwrap()["items"][0];
+    assert!(item["health"] == "Healthy" && item["cause"].is_null() && !listed.contains("retry"), "{listed}");
+
+    job["status"]["conditions"] =
+        json!([{"type": "FailureTarget", "status": "True", "reason": "BackoffLimitExceeded"}]);
+    assert!(cluster.sandbox.store_unvalidated(jobs, &job));
+    let table = cluster.run("list task", 0).0;
+    assert!(!table.contains("retrying"), "{table}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_pod_on_a_dead_node_needs_a_forced_deletion_and_no_policy() {
     let cluster = Cluster::start().await;
     let cronjob = task(&cluster, json!({"concurrencyPolicy": "Forbid"})).await;

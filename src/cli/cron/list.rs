@@ -91,6 +91,20 @@ impl Row {
         self.summary.last_30_days.as_ref().map(|past| past.total).filter(|results| results.runs() > 0)
     }
 
+    /// The cause of its health, or else that of its last failure or of a failed attempt.
+    fn cause(&self) -> Option<String> {
+        let summary = &self.summary;
+        if summary.cause.is_some() {
+            return summary.cause.clone();
+        }
+        // A suspension or a pause hides the cause of the last failure from the summary.
+        let failed = summary.last_run.as_ref().filter(|run| run.outcome.is_failure());
+        if let Some(kind) = failed.and_then(Run::cause_kind) {
+            return Some(kind.to_owned());
+        }
+        summary.retry_cause.map(|kind| format!("{kind} (retrying)"))
+    }
+
     /// Whether the last run is waiting for a pool or another CronJob. Only the column MESSAGE can show which.
     fn waits(&self) -> bool {
         self.summary.last_run.as_ref().is_some_and(Run::is_waiting_for_others)
@@ -179,11 +193,6 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
     let relative = |at: Option<_>| optional(at.map(|at| text::relative(at, session.as_of.now)));
     let within = rows.iter().any(|row| row.runs_within.is_some());
     let runs = |count| format!("{count}{}", if count == MAX_RUNS { "+" } else { "" });
-    // A suspension or a pause hides the cause of the last failure from the summary.
-    let cause = |Row { summary, .. }: &Row| {
-        let failed = summary.last_run.as_ref().filter(|run| run.outcome.is_failure());
-        summary.cause.clone().or_else(|| Some(failed?.cause_kind()?.to_owned()))
-    };
     let has_days = rows.iter().any(|row| row.results().is_some());
     let has_error_line =
         rows.iter().any(|row| row.error_line.is_some() || (wide || unhealthy) && row.summary.error_line().is_some());
@@ -213,7 +222,7 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("FAILED", has_days && wide, &|row| optional(row.results().map(|results| results.failed))),
         ("MISSED", has_days && wide, &|row| optional(row.results().map(|results| results.missed))),
         ("GROUP", rows.iter().any(|row| row.cause_group.is_some()), &|row| optional(row.cause_group)),
-        ("CAUSE", rows.iter().any(|row| cause(row).is_some()), &|row| optional(cause(row))),
+        ("CAUSE", rows.iter().any(|row| row.cause().is_some()), &|row| optional(row.cause())),
         ("MESSAGE", wide || unhealthy || rows.iter().any(Row::waits), &|row| optional(row.summary.message.as_ref())),
         ("ERROR LINE", has_error_line && !is_line_below, &|row| optional(row.summary.error_line())),
     ];
