@@ -6,6 +6,7 @@ mod recoveries;
 mod reruns;
 mod stuck;
 mod waiting;
+mod zone_data;
 
 use std::sync::Arc;
 

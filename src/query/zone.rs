@@ -1,5 +1,7 @@
 //! Detects that another controller interprets a schedule without `spec.timeZone` in a different time zone than this
 //! program assumes. Its Jobs then appear at unexpected times, and the expected times must not be reported as missed.
+//!
+//! With a named zone, the two may still have different data about it. That only adds a note to the explanation.
 
 use chrono::TimeDelta;
 
@@ -7,6 +9,7 @@ use super::analysis::Analysis;
 use super::{AsOf, Controller, CronJobSnapshot, Run};
 use crate::model::WallTime;
 use crate::plan::{source, stable_hash};
+use crate::schedule::TZDB_VERSION;
 
 /// No two time zones differ by more than this.
 const LARGEST_DIFFERENCE: TimeDelta = TimeDelta::hours(26);
@@ -35,23 +38,56 @@ impl Analysis<'_> {
         stable_hash(source(&self.cronjob).into_iter().chain([self.zone.name()]))
     }
 
-    /// The newest scheduled run with a Job, if the schedule does not include its time. An unnoticed edit of the
-    /// schedule has the same effect as a wrong zone.
+    /// The [run that is off the schedule](Self::off_schedule_run), if the CronJob leaves its zone to the controller.
     pub(crate) fn unexpected_run(&self) -> Option<&Run> {
-        if self.snapshot.cronjob.controller != Controller::Other || self.snapshot.names_time_zone() {
+        if self.snapshot.names_time_zone() { None } else { self.off_schedule_run() }
+    }
+
+    /// The newest scheduled run with a Job, if another controller has started it and the schedule does not include its
+    /// time. An unnoticed edit of the schedule has the same effect as a wrong zone.
+    fn off_schedule_run(&self) -> Option<&Run> {
+        if self.snapshot.cronjob.controller != Controller::Other {
             return None;
         }
-        let pending_runs = self.pending_runs.as_ref().ok()?;
         // The times of an `@every` schedule do not depend on the zone.
-        if pending_runs.times().interval_s().is_some() {
+        if self.pending_runs.as_ref().ok()?.times().interval_s().is_some() {
             return None;
         }
         let run = self.scheduled().find(|run| run.job.is_some())?;
         if Some(run.scheduled_time) <= self.history().edited_at() {
             return None;
         }
-        let expected = pending_runs.times_after(run.scheduled_time - TimeDelta::seconds(1)).next();
-        (expected != Some(run.scheduled_time)).then_some(run)
+        (!self.is_on_schedule(run.scheduled_time)).then_some(run)
+    }
+
+    fn is_on_schedule(&self, at: WallTime) -> bool {
+        let Ok(pending_runs) = &self.pending_runs else { return false };
+        pending_runs.times_after(at - TimeDelta::seconds(1)).next() == Some(at)
+    }
+
+    /// A note if another controller's newest Job is exactly an hour off a schedule with a named zone. That happens when
+    /// a country changes its rules, and only one of the two programs has the new data.
+    pub(super) fn zone_data_note(&self) -> Option<String> {
+        // Zones such as UTC have had one offset in every version of the data.
+        let has_rules = self.zone.next_change(WallTime::MIN_UTC).is_some();
+        if !self.snapshot.names_time_zone() || !has_rules {
+            return None;
+        }
+        let run = self.off_schedule_run()?;
+        let direction = if self.is_on_schedule(run.scheduled_time - TimeDelta::hours(1)) {
+            "later"
+        } else if self.is_on_schedule(run.scheduled_time + TimeDelta::hours(1)) {
+            "earlier"
+        } else {
+            return None;
+        };
+        Some(format!(
+            "Job {} was scheduled an hour {direction} than the schedule says in {}. Unless the schedule was edited \
+             since, the time zone data of the cluster's CronJob controller may differ from that of cronjob-controller \
+             (tzdb {TZDB_VERSION}). Update the one with the older data.",
+            run.job.as_ref()?,
+            self.zone.name()
+        ))
     }
 
     /// Whether the controller in charge seems to use other scheduled times, so that a time without a Job may never have
