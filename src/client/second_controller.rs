@@ -9,8 +9,9 @@ use super::{Client, CronJobRecord, Leader};
 use crate::api::rfc3339;
 use crate::model::{Flavor, Job, WallTime};
 
-/// The built-in controller's name in `metadata.managedFields`.
-const BUILT_IN_MANAGER: &str = "kube-controller-manager";
+/// The built-in controller's names in `metadata.managedFields`. The name is that of the binary, and k3s and MicroK8s
+/// link kube-controller-manager into their own.
+const BUILT_IN_MANAGERS: [&str; 3] = ["kube-controller-manager", "k3s", "kubelite"];
 
 /// Helm's arguments for running only adopted CronJobs. They keep the release's other values, and the alerts of the
 /// CronJobs that are not adopted.
@@ -45,10 +46,12 @@ impl<'a> Suspect<'a> {
     pub(crate) fn warning(&self, client: &Client) -> String {
         let adopt = client.invocation.own(&format!("adopt {}", self.cronjob.arguments()));
         format!(
-            "{BUILT_IN_MANAGER} created its Job {} at {}, although cronjob-controller runs this CronJob. The built-in \
-             controller ignores pause --until, jitter and all other policies. If it has been turned off since, this is \
-             expected. Otherwise change to the mode of values-managed.yaml: add `{TO_MANAGED}` to `helm upgrade`, or \
-             see \"Plain manifests\" in docs/start/install.md. Then adopt each CronJob that has a policy, as with `{adopt}`",
+            "kube-controller-manager created its Job {} at {}, although cronjob-controller runs this CronJob. The \
+             built-in controller ignores pause --until, jitter and all other policies. If it has been turned off \
+             since, this is expected. Otherwise change to the mode of values-managed.yaml: add `{TO_MANAGED}` to \
+             `helm upgrade`. Also put these values into your values file, or the next upgrade is refused. Without \
+             Helm, see \"Plain manifests\" in docs/start/install.md. Then adopt each CronJob that has a policy, as \
+             with `{adopt}`",
             self.job.key.name,
             rfc3339(self.created, 0)
         )
@@ -59,6 +62,7 @@ impl<'a> Suspect<'a> {
 pub(crate) fn is_created_by_built_in(job: &Value) -> bool {
     job["metadata"]["managedFields"].as_array().into_iter().flatten().any(|entry| {
         let has_subresource = entry["subresource"].as_str().is_some_and(|name| !name.is_empty());
-        entry["manager"] == BUILT_IN_MANAGER && !has_subresource && entry["fieldsV1"]["f:spec"].is_object()
+        let is_built_in = BUILT_IN_MANAGERS.iter().any(|manager| entry["manager"] == *manager);
+        is_built_in && !has_subresource && entry["fieldsV1"]["f:spec"].is_object()
     })
 }

@@ -212,6 +212,9 @@ async fn a_second_cronjob_controller_is_named_only_with_evidence_from_this_term(
     let fault = Evidence { is_history_marked: false, history_written_minute: 1, jobs: &[(1, OURS), (2, BUILT_IN)] };
     for (evidence, holder, is_named) in [
         (fault, "a", true),
+        (Evidence { jobs: &[(2, "k3s")], ..fault }, "a", true),
+        (Evidence { jobs: &[(2, "kubelite")], ..fault }, "a", true),
+        (Evidence { jobs: &[(2, "kubectl-create")], ..fault }, "a", false),
         (fault, "", false),
         (fault, "a_observer", false),
         (Evidence { is_history_marked: true, ..fault }, "a", false),
@@ -232,4 +235,13 @@ async fn a_second_cronjob_controller_is_named_only_with_evidence_from_this_term(
             assert!(warning.is_none_or(|warning| parts.iter().all(|part| warning.contains(part))), "{findings}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_warning_about_a_second_controller_says_to_keep_the_new_values() {
+    let cluster = Cluster::start().await;
+    add_lease(&cluster, "a").await;
+    Evidence { is_history_marked: false, history_written_minute: 1, jobs: &[(2, BUILT_IN)] }.store(&cluster).await;
+    let findings = output(&cluster, &["doctor"]);
+    assert!(findings.contains("into your values file, or the next upgrade is refused"), "{findings}");
 }

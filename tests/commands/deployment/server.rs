@@ -164,6 +164,7 @@ fn helm_installs_upgrades_rolls_back_and_removes(plane: &ControlPlane) {
     let notes = run(&["install", "blue", CHART, "--create-namespace"]);
     assert!(notes.contains("installed as blue-cronjob-controller in namespace blue"), "{notes}");
     assert!(notes.contains("NOTES:\nWARNING: cronJobs is not set"), "{notes}");
+    assert!(notes.contains("into your values file, or the next upgrade is refused"), "{notes}");
     assert_eq!(replicas(), "2");
     let notes = run(&["upgrade", "blue", CHART, "--set=replicaCount=1,cronJobs=all"]);
     assert!(notes.contains("NOTES:\ncronjob-controller "), "{notes}");
