@@ -10,9 +10,12 @@ use futures::{AsyncBufReadExt, TryStreamExt};
 use serde_json::{Value, json};
 use tokio_util::task::TaskTracker;
 
-/// The name of each object of one resource that was created in the namespace `default`, and when that happened.
+/// The name of an object, and when it was created.
+type Creation = (String, DateTime<Utc>);
+
+/// The objects of one resource that were created in the namespace `default`.
 #[derive(Clone, Default)]
-pub(super) struct Creations(Arc<Mutex<Vec<(String, DateTime<Utc>)>>>);
+pub(super) struct Creations(Arc<Mutex<Vec<Creation>>>);
 
 impl Creations {
     /// Watches `resource`, such as `jobs`, through the JSON gateway of the etcd at the URL `etcd`.
