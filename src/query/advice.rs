@@ -404,16 +404,23 @@ impl Analysis<'_> {
         advice
     }
 
-    /// How to run a failed or missed `run` again.
-    fn repeat(&self, run: &Run) -> Advice {
-        // If a user has already run it by hand, the advice must not lead another user to do so again.
+    /// Names the run by which a user has already made up for `run`. The advice must then not lead another user to do so
+    /// again.
+    pub(super) fn already_repeated(&self, run: &Run) -> Option<Advice> {
         let makes_up = |other: &&Run| {
             other.request.is_some()
                 && other.scheduled_time >= run.last_time()
                 && matches!(other.outcome, RunOutcome::Running | RunOutcome::Succeeded)
         };
-        if let Some(Run { job: Some(job), outcome, .. }) = self.recorded.iter().find(makes_up) {
-            return advise(format!("It has been run on request since: Job {job} ({outcome})."));
+        let other = self.recorded.iter().find(makes_up)?;
+        let job = other.job.as_ref()?;
+        Some(advise(format!("It has been run on request since: Job {job} ({}).", other.outcome)))
+    }
+
+    /// How to run a failed or missed `run` again.
+    fn repeat(&self, run: &Run) -> Advice {
+        if let Some(advice) = self.already_repeated(run) {
+            return advice;
         }
         let active = self.running().filter_map(|run| run.job.as_deref());
         if let Some(job) = self.plan.blocker(active).and_then(|cause| cause.job) {

@@ -64,8 +64,21 @@ impl Analysis<'_> {
                  this Job."
             )),
             suggest_kubectl("Only after such an edit, delete the Job", self.kubectl("delete job", name)),
-            suggest("Then start the run again", self.command("trigger")),
+            self.after_deletion(run),
         ]
+    }
+
+    /// How to make up for `run` once its Job has been deleted.
+    fn after_deletion(&self, run: &Run) -> Advice {
+        // A plain `trigger` would lack the request's variables, and the scheduled time of a backfill.
+        if run.request.is_some() {
+            return advise("Then repeat the command that requested this run, unless that has been done.");
+        }
+        if let Some(advice) = self.already_repeated(run) {
+            return advice;
+        }
+        // Under `Forbid`, the deletion itself starts a run that has become due in the meantime.
+        suggest("Then start the run again, unless a later one has started", self.command("trigger"))
     }
 
     /// The active run whose Job is reported as stuck.

@@ -48,11 +48,35 @@ fn the_remedy_for_a_stuck_job_is_followed_by_what_an_edit_needs() {
         "Inspect the Job: describe job.batch JOB -n n",
         "Job JOB starts by itself once the cluster can run it. An edit of the CronJob does not change this Job.",
         "Only after such an edit, delete the Job: delete job.batch JOB -n n",
-        "Then start the run again: trigger c -n n",
+        "Then start the run again, unless a later one has started: trigger c -n n",
     ];
     assert_eq!(advice(&unready(), "08:06", &too_large()), expected);
     // An autoscaler still has time to add a node.
     assert_eq!(advice(&unready(), "08:04", &too_large()), expected[..2]);
+}
+
+#[test]
+fn a_stuck_run_that_a_user_has_made_up_for_is_not_to_be_started_again() {
+    for (end, is_made_up) in [("Complete", true), ("Failed", false)] {
+        let mut case = unready().job("08:03", Some((end, "08:04")));
+        case.jobs[1]["metadata"]["name"] = "by-hand".into();
+        case.jobs[1]["metadata"]["annotations"] = json!({"cronjob.kubernetes.io/instantiate": "manual"});
+        let advice = case.snapshot().explain(as_of("08:06"), Some(at("08:00")), &too_large()).advice;
+        let triggers = advice.iter().any(|advice| advice.command.as_deref() == Some("trigger c -n n"));
+        let names_it = advice.iter().any(|advice| advice.text.contains("run on request since: Job by-hand"));
+        assert_eq!((names_it, triggers), (is_made_up, !is_made_up), "{advice:#?}");
+    }
+}
+
+#[test]
+fn a_stuck_run_on_request_is_not_to_be_replaced_by_a_plain_trigger() {
+    let mut case = unready();
+    case.cronjob["status"] = json!({});
+    case.cronjob["spec"]["schedule"] = "0 12 * * *".into();
+    case.jobs[0]["metadata"]["name"] = "by-hand".into();
+    case.jobs[0]["metadata"]["annotations"] = json!({"cronjob.kubernetes.io/instantiate": "manual"});
+    let lines = advice(&case, "08:06", &too_large());
+    assert_eq!((count(&lines, "repeat the command that requested"), count(&lines, "trigger")), (1, 0), "{lines:#?}");
 }
 
 #[test]
