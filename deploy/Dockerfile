@@ -20,16 +20,16 @@ COPY src src
 COPY benches benches
 COPY tests tests
 COPY deploy/static-build deploy/static-build
-# Cargo tells by the times of files what is fresh, COPY keeps them, and the cache may hold a newer build of another commit.
-# The architectures build at the same time, and cargo's own lock is outside the registry, so each has its own caches.
-RUN --mount=type=cache,target=/usr/local/cargo/registry,id=registry-$TARGETARCH,sharing=locked \
-    --mount=type=cache,target=/src/target,id=target-$TARGETARCH,sharing=locked \
-    find ./*.toml build.rs src -type f -exec touch {} + && cp "$(deploy/static-build "$TARGETARCH")" /cronjob-controller
 COPY deploy/release/licenses deploy/release/licenses
 COPY LICENSE /licenses/
-# The binary links glibc statically.
+# Cargo tells by the times of files what is fresh, COPY keeps them, and the cache may hold a newer build of another commit.
+# The architectures build at the same time, and cargo's own lock is outside the registry, so each has its own caches.
+# Only this step may mount them: Buildah 1.28 keeps the first of its two locks, and a later step would wait for ever.
+# The binary links glibc statically, so that licence is included.
 RUN --mount=type=cache,target=/usr/local/cargo/registry,id=registry-$TARGETARCH,sharing=locked \
-    cpu=$([ "$TARGETARCH" = arm64 ] && echo aarch64 || echo x86_64) \
+    --mount=type=cache,target=/src/target,id=target-$TARGETARCH,sharing=locked \
+    find ./*.toml build.rs src -type f -exec touch {} + && cp "$(deploy/static-build "$TARGETARCH")" /cronjob-controller \
+    && cpu=$([ "$TARGETARCH" = arm64 ] && echo aarch64 || echo x86_64) \
     && deploy/release/licenses "$cpu-unknown-linux-gnu" --no-default-features >/licenses/THIRD-PARTY-LICENSES \
     && cat /usr/share/doc/libc6/copyright /usr/share/common-licenses/LGPL-2.1 >/licenses/GLIBC
 

@@ -45,3 +45,11 @@ fn each_architecture_has_its_own_locked_caches() {
         assert!(has_own_id && mount.contains(",sharing=locked"), "{mount}");
     }
 }
+
+/// Buildah 1.28 keeps the first of two locks of a step, so a later step that mounts the same cache waits for ever.
+#[test]
+fn only_one_step_locks_caches() {
+    let dockerfile = include_str!("../../deploy/Dockerfile").replace("\\\n", "");
+    let steps: Vec<_> = dockerfile.lines().filter(|line| line.contains(",sharing=locked")).collect();
+    assert_eq!(steps.len(), 1, "{steps:#?}");
+}
