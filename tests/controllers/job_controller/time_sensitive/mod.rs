@@ -1,17 +1,15 @@
 //! Rule `time-sensitive-first`: what it gains in a burst, and what it costs those who could be worse off. All limits are
 //! the defaults.
 
-mod comparison;
+mod case;
+mod interruptions;
 
-use cronjob_controller::cluster::{Election, Timing};
-use cronjob_controller::sandbox::call::{Subresource, Verb};
+use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::{Action, Fault};
-use http::{Method, Request, Response};
-use kube::client::Body;
+use http::Method;
 use serde_json::{Value, json};
 
-use self::comparison::{Case, assert_none};
-use super::backlog::restart_with_all_controllers;
+use self::case::{Case, runs};
 use super::crowd::{AFTER_MIDNIGHT, CronJobs, EVERY_MINUTE, MIDNIGHT, world_with_server};
 use crate::job_controller::world::*;
 
@@ -46,30 +44,38 @@ fn midnight(namespaces: usize) -> Vec<CronJobs> {
     kinds
 }
 
-#[track_caller]
-fn assert_no_time_sensitive_run_is_lost(case: &Case) {
-    for (home, name) in [("busy", "timed"), ("busy", "frequent"), ("quiet", "frequent")] {
-        assert_eq!(case.figures(home, name).lost, 0, "{home}/{name}");
-    }
-}
-
-async fn a_burst_loses_no_run(namespaces: usize) {
-    let case = Case::start(format!("burst-{namespaces}"), world_with_server(40, 0).await, &midnight(namespaces)).await;
+async fn in_a_burst(namespaces: usize) -> Case {
+    let case = Case::start(world_with_server(40, 0).await, &midnight(namespaces)).await;
     case.pass_until(7, 0).await;
-    assert_none(&case.regressions());
-    assert_no_time_sensitive_run_is_lost(&case);
+    case
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn time_sensitive_first() {
-    a_burst_loses_no_run(200).await;
+    let case = in_a_burst(200).await;
+    case.assert_within(&[
+        runs("busy/daily", 800).within(250, 310),
+        runs("busy/timed", 40).within(40, 65),
+        runs("busy/frequent", 60).within(40, 70),
+        runs("quiet/frequent", 60).within(50, 85),
+        runs("with/single", 3).within(11, 28),
+        runs("after/single", 3).within(13, 35),
+    ]);
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_burst_in_one_namespace_loses_no_run_of_that_namespace() {
-    a_burst_loses_no_run(1).await;
+    let case = in_a_burst(1).await;
+    case.assert_within(&[
+        runs("busy/daily", 800).within(230, 330),
+        runs("busy/timed", 40).within(13, 40),
+        runs("busy/frequent", 60).within(17, 45),
+        runs("quiet/frequent", 60).within(15, 35),
+        runs("with/single", 3).within(4, 21),
+        runs("after/single", 3).within(10, 27),
+    ]);
 }
 
 /// A Job with a TTL of 0 is gone only after a read, a deletion, and the removal of its own and its Pod's finalizer.
@@ -78,7 +84,7 @@ async fn a_burst_in_one_namespace_loses_no_run_of_that_namespace() {
 async fn the_expired_jobs_of_frequent_cronjobs_do_not_pile_up_in_a_burst() {
     let no_ttl = json!({"ttlSecondsAfterFinished": 0});
     let kinds = [burst(200), frequent("quiet", 1, 20)].map(|kind| kind.with_job_spec(no_ttl.clone()));
-    let case = Case::start("ttl", world_with_server(30, 0).await, &kinds).await;
+    let case = Case::start(world_with_server(30, 0).await, &kinds).await;
     for minute in 2..5 {
         case.pass_until(minute, 59).await;
         let jobs = case.world.request(Method::GET, "/apis/batch/v1/namespaces/quiet-0/jobs", &Value::Null).await;
@@ -86,65 +92,95 @@ async fn the_expired_jobs_of_frequent_cronjobs_do_not_pile_up_in_a_burst() {
         let expired = jobs.unwrap()["items"].as_array().unwrap().iter().filter(is_complete).count();
         assert!(expired <= 10, "{expired} expired Jobs at the end of minute {minute}");
     }
-    assert_eq!(case.figures("quiet", "frequent").lost, 0);
+    case.assert_within(&[
+        runs("busy/daily", 800).within(220, 260).unfinished(150),
+        runs("quiet/frequent", 60).within(65, 125),
+    ]);
 }
 
-async fn beside_a_hanging_webhook(namespaces: usize) {
+async fn beside_a_hanging_webhook(namespaces: usize) -> Case {
     let hanging = frequent("hanging", namespaces, 30);
     let mut kinds = vec![burst(100), hanging.clone(), frequent("quiet", 1, 10)];
     kinds.extend(single_runs());
-    let case = Case::start(format!("hang-{namespaces}"), world_with_server(20, 0).await, &kinds).await;
+    let case = Case::start(world_with_server(20, 0).await, &kinds).await;
     for namespace in hanging.namespace_names() {
         let hang = Fault::new(Action::Delay(seconds(10))).on(Verb::Create).on(Verb::Patch).on(Verb::Delete);
         case.world.sandbox.faults().install(hang.namespace(&namespace));
     }
     case.pass_until(7, 0).await;
-    assert_none(&case.regressions());
+    case
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_webhook_hangs_in_one_namespace_of_frequent_cronjobs() {
-    beside_a_hanging_webhook(1).await;
+    let case = beside_a_hanging_webhook(1).await;
+    case.assert_within(&[
+        runs("busy/daily", 800).within(95, 145),
+        runs("hanging/frequent", 180).within(175, 290).lost(112).unfinished(28).stale(40),
+        runs("quiet/frequent", 60).within(11, 35),
+        runs("with/single", 3).within(7, 23),
+        runs("after/single", 3).within(9, 25),
+    ]);
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_webhook_hangs_in_four_namespaces_of_frequent_cronjobs() {
-    beside_a_hanging_webhook(4).await;
+    let case = beside_a_hanging_webhook(4).await;
+    case.assert_within(&[
+        runs("busy/daily", 800).within(95, 145),
+        runs("hanging/frequent", 720).within(390, 400).lost(612).unfinished(80).stale(155),
+        runs("quiet/frequent", 60).within(35, 50),
+        runs("with/single", 3).within(6, 22),
+        runs("after/single", 3).within(8, 24),
+    ]);
 }
 
-/// A CronJob with one Job of 40 Pods.
-fn wide_job(home: &'static str, schedule: &str, time_limit_s: u32) -> CronJobs {
-    let spec = json!({"parallelism": 40, "completions": 40, "activeDeadlineSeconds": time_limit_s});
+/// A CronJob with one Job of 40 Pods, which fails unless it is complete within 200 s.
+fn wide_job(home: &'static str, schedule: &str) -> CronJobs {
+    let spec = json!({"parallelism": 40, "completions": 40, "activeDeadlineSeconds": 200});
     CronJobs::new(home, 1, 1, schedule).named("wide").with_job_spec(spec)
 }
 
-/// The server is fast enough for about half of the frequent runs. The time limit of each wide Job is twice what it
-/// needs in 0.8.0.
-async fn in_an_overload(namespaces: usize, [inside_limit_s, outside_limit_s]: [u32; 2]) {
+/// The server is fast enough for about half of the frequent runs.
+async fn in_an_overload(namespaces: usize) -> Case {
     let kinds = [
         frequent("busy", namespaces, 200 / namespaces),
         CronJobs::new("busy", namespaces, 100 / namespaces, "6 10 * * *").named("daily").with_deadline(300),
         CronJobs::new("other", 10, 10, "9 10 * * *").named("daily").with_deadline(300),
-        wide_job("busy", "4 10 * * *", inside_limit_s),
-        wide_job("alone", "6 10 * * *", outside_limit_s),
+        wide_job("busy", "4 10 * * *"),
+        wide_job("alone", "6 10 * * *"),
     ];
-    let case = Case::start(format!("overload-{namespaces}"), world_with_server(60, 0).await, &kinds).await;
+    let case = Case::start(world_with_server(60, 0).await, &kinds).await;
     case.pass_until(16, 0).await;
-    assert_none(&case.regressions());
+    case
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn frequent_cronjobs_of_two_namespaces_overload_the_server_beside_daily_runs_and_wide_jobs() {
-    in_an_overload(2, [200, 140]).await;
+    let case = in_an_overload(2).await;
+    case.assert_within(&[
+        runs("busy/frequent", 3000).within(120, 220).lost(1250).unfinished(210).stale(220),
+        runs("busy/daily", 100).within(60, 110),
+        runs("other/daily", 100).within(50, 85),
+        runs("busy/wide", 1).within(8, 75),
+        runs("alone/wide", 1).within(6, 75),
+    ]);
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn frequent_cronjobs_of_many_namespaces_overload_the_server_beside_daily_runs_and_wide_jobs() {
-    in_an_overload(50, [940, 580]).await;
+    let case = in_an_overload(50).await;
+    case.assert_within(&[
+        runs("busy/frequent", 3000).within(95, 300).lost(1330).unfinished(180).stale(85),
+        runs("busy/daily", 100).within(110, 165),
+        runs("other/daily", 100).within(85, 135),
+        runs("busy/wide", 1).within(13, 110),
+        runs("alone/wide", 1).within(12, 135),
+    ]);
 }
 
 /// As many with `Forbid` as with `Replace`, in the namespaces `busy`.
@@ -155,149 +191,110 @@ fn every_five_minutes(namespaces: usize, each: usize) -> [CronJobs; 2] {
     })
 }
 
-#[tokio::test(start_paused = true)]
-#[ignore = "slow"]
-async fn five_minute_cronjobs_are_inside_a_burst() {
-    let mut regressions = Vec::new();
-    for namespaces in [1, 20] {
-        let mut kinds = midnight(namespaces);
-        kinds.extend(every_five_minutes(namespaces, 40 / namespaces));
-        let case = Case::start(format!("five-in-burst-{namespaces}"), world_with_server(60, 0).await, &kinds).await;
-        case.pass_until(15, 0).await;
-        regressions.extend(case.regressions());
-    }
-    assert_none(&regressions);
+async fn with_five_minute_cronjobs_in_a_burst(namespaces: usize) -> Case {
+    let mut kinds = midnight(namespaces);
+    kinds.extend(every_five_minutes(namespaces, 40 / namespaces));
+    let case = Case::start(world_with_server(60, 0).await, &kinds).await;
+    case.pass_until(15, 0).await;
+    case
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn five_minute_cronjobs_are_the_overload() {
-    let mut regressions = Vec::new();
-    for namespaces in [1, 20] {
-        let mut kinds = vec![frequent("quiet", 1, 5)];
-        kinds.extend(every_five_minutes(namespaces, 400 / namespaces));
-        let case = Case::start(format!("five-overload-{namespaces}"), world_with_server(100, 0).await, &kinds).await;
-        case.pass_until(25, 0).await;
-        regressions.extend(case.regressions());
-    }
-    assert_none(&regressions);
+async fn five_minute_cronjobs_are_inside_a_burst_in_one_namespace() {
+    let case = with_five_minute_cronjobs_in_a_burst(1).await;
+    case.assert_within(&[
+        runs("busy/daily", 800).within(410, 570),
+        runs("busy/timed", 40).within(20, 60),
+        runs("busy/frequent", 140).within(24, 65),
+        runs("quiet/frequent", 140).within(18, 40),
+        runs("with/single", 3).within(5, 23),
+        runs("after/single", 3).within(10, 27),
+        runs("busy/forbid", 120).within(420, 570).stale(27),
+        runs("busy/replace", 120).within(390, 250).lost(45).unfinished(4).stale(40),
+    ]);
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn nine_tenths_of_a_burst_are_time_sensitive() {
-    let mut regressions = Vec::new();
-    for namespaces in [1, 80] {
-        let mut kinds = vec![
-            CronJobs::new("busy", namespaces, 720 / namespaces, MIDNIGHT).named("timed").with_deadline(120),
-            CronJobs::new("busy", namespaces, 80 / namespaces, MIDNIGHT).named("daily"),
-            frequent("quiet", 3, 1),
-        ];
-        kinds.extend(single_runs());
-        let case = Case::start(format!("nine-tenths-{namespaces}"), world_with_server(40, 0).await, &kinds).await;
-        case.pass_until(7, 0).await;
-        regressions.extend(case.regressions());
-    }
-    assert_none(&regressions);
+async fn five_minute_cronjobs_are_inside_a_burst_in_many_namespaces() {
+    let case = with_five_minute_cronjobs_in_a_burst(20).await;
+    case.assert_within(&[
+        runs("busy/daily", 800).within(430, 590),
+        runs("busy/timed", 40).within(40, 90),
+        runs("busy/frequent", 140).within(40, 75),
+        runs("quiet/frequent", 140).within(40, 75),
+        runs("with/single", 3).within(12, 30),
+        runs("after/single", 3).within(15, 35),
+        runs("busy/forbid", 120).within(440, 600).stale(35),
+        runs("busy/replace", 120).within(450, 290).unfinished(45).stale(40),
+    ]);
 }
 
-#[derive(Clone, Copy, Debug)]
-enum Upheaval {
-    Failover,
-    Rollout,
-    /// Every CronJob of the burst gets another schedule, which includes the pending run.
-    Edit,
-}
-
-/// The leader is interrupted twenty seconds into the burst, which has a pool.
-async fn interrupted(upheaval: Upheaval) {
-    let mut regressions = Vec::new();
-    for namespaces in [1, 40] {
-        let mut world = world_with_server(40, 0).await;
-        elect(&mut world, "first");
-        restart_with_all_controllers(&mut world).await;
-        let mut kinds = midnight(namespaces);
-        kinds.push(CronJobs::new("busy", 1, 12, MIDNIGHT).named("pooled").with_annotation("pool", "db=3"));
-        let mut case = Case::start(format!("{upheaval:?}-{namespaces}").to_lowercase(), world, &kinds).await;
-        case.pass_until(1, 20).await;
-        elect(&mut case.world, "second");
-        match upheaval {
-            Upheaval::Failover => restart_with_all_controllers(&mut case.world).await,
-            Upheaval::Rollout => {
-                case.world.stop().await;
-                restart_with_all_controllers(&mut case.world).await;
-            }
-            Upheaval::Edit => {
-                burst(namespaces).edit(&case.world, &json!({"schedule": "1 10,22 * * *"})).await;
-                short_deadlines(namespaces).edit(&case.world, &json!({"schedule": "1 10,22 * * *"})).await;
-            }
-        }
-        case.pass_until(12, 0).await;
-        regressions.extend(case.regressions());
-    }
-    assert_none(&regressions);
-}
-
-/// The controllers that start next take part in an election under this name.
-fn elect(world: &mut World, identity: &str) {
-    let (namespace, name) = ("default".into(), "lease".into());
-    world.election = Some(Election { namespace, name, identity: identity.into(), timing: Timing::default() });
+async fn in_an_overload_of_five_minute_cronjobs(namespaces: usize) -> Case {
+    let mut kinds = vec![frequent("quiet", 1, 5)];
+    kinds.extend(every_five_minutes(namespaces, 400 / namespaces));
+    let case = Case::start(world_with_server(100, 0).await, &kinds).await;
+    case.pass_until(25, 0).await;
+    case
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn the_leader_crashes_in_a_burst() {
-    interrupted(Upheaval::Failover).await;
+async fn five_minute_cronjobs_of_one_namespace_are_the_overload() {
+    let case = in_an_overload_of_five_minute_cronjobs(1).await;
+    case.assert_within(&[
+        runs("quiet/frequent", 120).within(18, 40),
+        runs("busy/forbid", 2000).within(830, 1240).lost(1148).unfinished(240).stale(360),
+        runs("busy/replace", 2000).within(590, 840).lost(820).unfinished(920).stale(550),
+    ]);
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn the_leader_is_rolled_out_in_a_burst() {
-    interrupted(Upheaval::Rollout).await;
+async fn five_minute_cronjobs_of_many_namespaces_are_the_overload() {
+    let case = in_an_overload_of_five_minute_cronjobs(20).await;
+    case.assert_within(&[
+        runs("quiet/frequent", 120).within(30, 60),
+        runs("busy/forbid", 2000).within(840, 1220).lost(1132).unfinished(260).stale(360),
+        runs("busy/replace", 2000).within(660, 1170).lost(910).unfinished(820).stale(610),
+    ]);
+}
+
+async fn in_a_mostly_time_sensitive_burst(namespaces: usize) -> Case {
+    let mut kinds = vec![
+        CronJobs::new("busy", namespaces, 720 / namespaces, MIDNIGHT).named("timed").with_deadline(120),
+        CronJobs::new("busy", namespaces, 80 / namespaces, MIDNIGHT).named("daily"),
+        frequent("quiet", 3, 1),
+    ];
+    kinds.extend(single_runs());
+    let case = Case::start(world_with_server(40, 0).await, &kinds).await;
+    case.pass_until(7, 0).await;
+    case
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn the_schedules_are_edited_in_a_burst() {
-    interrupted(Upheaval::Edit).await;
+async fn nine_tenths_of_a_burst_in_one_namespace_are_time_sensitive() {
+    let case = in_a_mostly_time_sensitive_burst(1).await;
+    case.assert_within(&[
+        runs("busy/timed", 720).within(140, 240).lost(155),
+        runs("busy/daily", 80).within(165, 195),
+        runs("quiet/frequent", 18).within(8, 25),
+        runs("with/single", 3).within(5, 22),
+        runs("after/single", 3).within(7, 25),
+    ]);
 }
 
-/// Without the permission to patch Jobs everywhere, no finalizer protects a run, and only the workers bound how many a
-/// crash repeats.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn the_leader_crashes_with_roles_only_a_ttl_of_zero_and_slow_statuses() {
-    let mut world = world_with_server(5, 0).await;
-    deny_patches_of_jobs(&mut world);
-    restart_with_all_controllers(&mut world).await;
-    let no_ttl = json!({"ttlSecondsAfterFinished": 0});
-    let kinds = [burst(1), frequent("busy", 1, 10)].map(|kind| kind.with_job_spec(no_ttl.clone()));
-    let mut case = Case::start("roles-only", world, &kinds).await;
-    let slow = Fault::new(Action::Delay(seconds(4))).resource("batch", "cronjobs").subresource(Subresource::Status);
-    case.pass_until(0, 59).await;
-    let slow = case.world.sandbox.faults().install(slow.on(Verb::Patch));
-    case.pass_until(2, 30).await;
-    case.world.sandbox.faults().remove(slow);
-    restart_with_all_controllers(&mut case.world).await;
-    case.pass_until(6, 0).await;
-    assert_none(&case.regressions());
-    assert!(case.figures("busy", "daily").repeated > 0, "the crash has met no unrecorded run");
-}
-
-/// The controllers that start next are told that they may not patch Jobs.
-fn deny_patches_of_jobs(world: &mut World) {
-    let server = world.client.clone();
-    let service = tower::service_fn(move |request: Request<Body>| {
-        let server = server.clone();
-        async move {
-            let (head, body) = request.into_parts();
-            let body = body.collect_bytes().await?;
-            let review: Value = serde_json::from_slice(&body).unwrap_or_default();
-            if review["spec"]["resourceAttributes"]["verb"] == "patch" {
-                return Ok(Response::new(Body::from(br#"{"status":{"allowed":false}}"#.to_vec())));
-            }
-            server.send(Request::from_parts(head, Body::from(body))).await
-        }
-    });
-    world.client = kube::Client::new(service, "default");
+async fn nine_tenths_of_a_burst_in_many_namespaces_are_time_sensitive() {
+    let case = in_a_mostly_time_sensitive_burst(80).await;
+    case.assert_within(&[
+        runs("busy/timed", 720).within(165, 240).lost(120),
+        runs("busy/daily", 80).within(170, 190),
+        runs("quiet/frequent", 18).within(10, 35),
+        runs("with/single", 3).within(11, 29),
+        runs("after/single", 3).within(14, 35),
+    ]);
 }
