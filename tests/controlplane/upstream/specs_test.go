@@ -28,6 +28,8 @@ var leftOut = map[string]string{
 
 const needsWorkloadWithJob = "the alpha feature gate WorkloadWithJob is off, and this controller does not implement it"
 
+var expected = flag.Int("specs", 0, "how many specs must run and pass")
+
 func TestMain(m *testing.M) {
 	framework.RegisterCommonFlags(flag.CommandLine)
 	framework.RegisterClusterFlags(flag.CommandLine)
@@ -51,15 +53,15 @@ func TestSpecs(t *testing.T) {
 	ginkgo.RunSpecs(t, "upstream", suite, reporter)
 }
 
-// Ginkgo itself accepts a spec that skips itself, and a selection of none.
-var _ = ginkgo.ReportAfterSuite("every selected spec has passed", func(report ginkgo.Report) {
+// Ginkgo itself accepts a spec that skips itself, and a selection that has shrunk.
+var _ = ginkgo.ReportAfterSuite("the expected number of specs has passed", func(report ginkgo.Report) {
 	for name, reason := range leftOut {
 		fmt.Printf("left out: %s (%s)\n", name, reason)
 	}
 	selected := report.PreRunStats.SpecsThatWillRun
 	passed := report.SpecReports.WithLeafNodeType(types.NodeTypeIt).CountWithState(types.SpecStatePassed)
-	summary := fmt.Sprintf("%d of %d selected specs passed", passed, selected)
-	if passed == 0 || passed < selected {
+	summary := fmt.Sprintf("%d of %d selected specs passed, and %d are expected", passed, selected, *expected)
+	if passed != *expected || selected != *expected {
 		ginkgo.Fail(summary)
 	}
 	ginkgo.AddReportEntry(summary)
