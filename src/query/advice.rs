@@ -16,6 +16,12 @@ use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 const SLOW_REQUESTS: &str =
     "Check the admission webhooks of this namespace, --kube-api-qps and the load of the API server.";
 
+/// A manual run does not move `status.lastScheduleTime`, so both this controller and the built-in one start the missed
+/// run once it is within its deadline again.
+const RAISE_DEADLINE: &str = "Raise the starting deadline if a late run is better than none. Until the next run is \
+    due, that can also start this run, even after a trigger. So if you trigger it, raise the deadline only once the \
+    next scheduled run has started.";
+
 /// Advice without a command.
 pub(super) fn advise(text: impl Into<String>) -> Advice {
     Advice { text: text.into(), command: None, is_own: false }
@@ -207,9 +213,7 @@ impl Analysis<'_> {
             Some(Reason::Backlog) => {
                 vec![advise(format!("The controller's requests are slow or queued. {SLOW_REQUESTS}"))]
             }
-            Some(Reason::Deadline) => {
-                vec![controller, advise("Raise the starting deadline if a late run is better than none.")]
-            }
+            Some(Reason::Deadline) => vec![controller, advise(RAISE_DEADLINE)],
             Some(Reason::Superseded) => vec![
                 controller,
                 advise(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
