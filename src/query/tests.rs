@@ -210,12 +210,14 @@ fn a_schedule_edit_is_suggested_only_for_a_miss_without_a_known_cause() {
 #[test]
 fn the_advice_to_raise_a_deadline_warns_that_it_can_repeat_a_triggered_run() {
     let missed = skipped("09:00", "09:00", "Deadline");
-    let triggered = json!({"at": at("09:10"), "request": "again", "result": "succeeded"});
-    for runs in [json!([missed]), json!([missed, triggered])] {
+    let triggered = json!({"at": at("09:10"), "request": "again", "job": "again", "result": "succeeded"});
+    let cases = [(json!([missed]), "To run it now"), (json!([missed, triggered]), "It has been run on request since")];
+    for (runs, last_advice) in cases {
         let explanation = Case::ours().spec("startingDeadlineSeconds", 60).history(runs).explain("09:30", "09:00");
         let raise = explanation.advice.iter().find(|advice| advice.text.starts_with("Raise the starting deadline"));
         let text = &raise.unwrap().text;
         assert!(text.contains("can also start this run, even after a trigger"), "{text}");
+        assert!(explanation.advice.last().unwrap().text.starts_with(last_advice), "{:?}", explanation.advice);
     }
 }
 
