@@ -57,6 +57,9 @@ const SLOW_WEBHOOK_QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 /// At the overall limit and the rate limit, a request that no run waits for counts as having arrived this much later.
 const YIELD_FOR: Duration = Duration::from_secs(10);
 
+/// A slower write is no progress of the [`Connection`], because a server that is far from etcd still stores writes.
+const PROMPT_WRITE: Duration = Duration::from_secs(3);
+
 /// Options of an [`ApiClient`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApiClientOptions {
@@ -375,20 +378,23 @@ impl Inner {
         }
     }
 
-    /// Sends `request` over the current connection, and records a stored write as that connection's progress.
+    /// Sends `request` over the current connection, and records a promptly stored write as that connection's progress.
     async fn exchange(&self, request: &ApiRequest, kind: RequestKind) -> Result<(u16, Bytes), ApiFailure> {
         // The server may still store a request that is given up. A Pod has a generated name, so the retry of its create
         // would be a second Pod. Every other write has a name or a precondition, and can be repeated.
         let may_give_up = kind != RequestKind::CreatePod;
         let reconnect = self.connection.next_reconnect();
+        let sent = self.clock.mono();
         let response = tokio::select! {
             biased;
             response = exchange(&self.client, request.to_http()) => response?,
             () = reconnect, if may_give_up => return Err(reconnect_failure()),
         };
         // An access review is a POST that stores nothing, and is sent as a read.
-        if request.is_write() && kind != RequestKind::Read {
-            self.connection.on_progress(self.clock.mono());
+        let is_stored = request.is_write() && kind != RequestKind::Read;
+        let now = self.clock.mono();
+        if is_stored && now.saturating_duration_since(sent) < PROMPT_WRITE {
+            self.connection.on_progress(now);
         }
         Ok(response)
     }

@@ -37,8 +37,8 @@ impl Default for Connection {
 }
 
 impl Connection {
-    /// Records a stored write, or an object in a list or a watch event. Other responses are no progress, because an API
-    /// server can send them without etcd.
+    /// Records a write that was stored promptly, or an object of a list. Nothing else is progress. An API server can
+    /// send other responses without etcd, and a watch that is minutes behind still delivers events.
     pub(super) fn on_progress(&self, now: Instant) {
         *self.quiet_since.lock() = Some(now);
     }

@@ -46,6 +46,7 @@ use self::credentials::Credentials;
 use self::dial::Dialer;
 pub(crate) use self::kubeconfig::ConfigSource;
 pub(crate) use self::plugin::PluginStderr;
+use self::transport::KeepConnections::{UntilClosed, WhileUsed};
 use self::transport::{ServerNames, Transport};
 use self::user::User;
 use super::connection::{Connection, Connections};
@@ -219,13 +220,13 @@ fn assemble(
     config.headers.push((USER_AGENT, HeaderValue::from_static(AGENT)));
     let tls = trust::tls_config(&config).map_err(StackError::Credentials)?;
     let (names, provider) = (server_names(&config)?, auth_provider(&config)?);
-    let client = |protocol, connect_timeout, connection| -> Result<Client, StackError> {
+    let client = |protocol, connect_timeout, connection, keep| -> Result<Client, StackError> {
         let dialer = Dialer::new(config.proxy_url.as_ref(), &tls, connect_timeout)?;
         let mut tls = tls.clone();
         if protocol == Protocol::Http2 {
             tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         }
-        let transport = Arc::new(Transport::new(credentials.clone(), dialer, tls, names.clone(), connection));
+        let transport = Arc::new(Transport::new(credentials.clone(), dialer, tls, names.clone(), connection, keep));
         let service = ServiceBuilder::new()
             .map_err(without_secrets)
             .layer(config.base_uri_layer())
@@ -236,9 +237,9 @@ fn assemble(
     };
     let connections = Connections::default();
     let clients = Clients {
-        requests: client(protocol, CONNECT_TIMEOUT, connections.requests.clone())?,
-        watches: client(watch_protocol, CONNECT_TIMEOUT, connections.watches.clone())?,
-        leases: client(Protocol::Http1, lease_connect_timeout(election), Connection::default())?,
+        requests: client(protocol, CONNECT_TIMEOUT, connections.requests.clone(), WhileUsed)?,
+        watches: client(watch_protocol, CONNECT_TIMEOUT, connections.watches.clone(), UntilClosed)?,
+        leases: client(Protocol::Http1, lease_connect_timeout(election), Connection::default(), WhileUsed)?,
         host: address(&config.cluster_url).to_owned(),
     };
     Ok((clients, connections))

@@ -6,10 +6,10 @@
 //!
 //! Invariants
 //! - A connection that makes progress gets no check and is not replaced.
-//! - A connection is replaced only if a renewal has succeeded between two failed reads. While all API servers are down or
+//! - A connection is replaced only if a renewal has succeeded while its reads fail. While all API servers are down or
 //!   slow, a new connection would not help.
 //!
-//! Start reading at [`ConnectionCheck::check_once`].
+//! Start reading at [`ConnectionCheck::keep_checking`].
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -28,6 +28,7 @@ use crate::clock::Clock;
 use crate::cluster::{Clients, Connection, Connections, RequestMetrics};
 use crate::latest::Latest;
 use crate::model::ApiFailure;
+use crate::util::lock::Mutex;
 
 /// A connection is checked this long after its last progress or check.
 const CHECK_AFTER: Duration = Duration::from_secs(5);
@@ -35,6 +36,8 @@ const CHECK_AFTER: Duration = Duration::from_secs(5);
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// The second read may take this many times as long as the renewal before it.
 const LATENCY_FACTOR: u32 = 3;
+/// The first read decides about a new connection only if a renewal has taken at most this long.
+const FAST_RENEWAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Labels {
@@ -73,6 +76,8 @@ struct CheckedConnection {
     connection: Connection,
     /// Reads the Lease over this connection, without waiting in any queue of this process.
     lease: LeaseApi,
+    /// When the last read that succeeded was sent.
+    last_good_read: Mutex<Option<Instant>>,
     reconnects: Counter,
 }
 
@@ -97,7 +102,8 @@ impl Elector {
                 namespace: namespace.clone(),
                 name: lease_name.clone(),
             };
-            CheckedConnection { name, connection: connection.clone(), lease, reconnects: metrics.of(name) }
+            let (connection, reconnects) = (connection.clone(), metrics.of(name));
+            CheckedConnection { name, connection, lease, last_good_read: Mutex::default(), reconnects }
         };
         ConnectionCheck {
             requests: checked("requests", &clients.requests, &connections.requests),
@@ -111,27 +117,54 @@ impl Elector {
 impl ConnectionCheck {
     /// Checks until the future is dropped. Run it while this process is the leader.
     pub(crate) async fn run(&self) -> Infallible {
-        // Quiet watches follow the requests, because they are often on the same server. Their own check could end
+        // The watches follow the requests, because they are often on the same server. Their own check could end
         // seconds later, and the runs would be decided on a stale cache until then.
         let requests = self.keep_checking(&self.requests, Some(&self.watches));
         let watches = self.keep_checking(&self.watches, None);
         join(requests, watches).await.0
     }
 
-    /// Checks `checked` whenever it is quiet. If it has failed, `companion` is replaced with it, unless that has made
-    /// progress.
+    /// Checks `checked`, and then each connection that replaces it.
     async fn keep_checking(&self, checked: &CheckedConnection, companion: Option<&CheckedConnection>) -> Infallible {
+        let mut is_new = false;
+        loop {
+            // If it is replaced as a companion, the check of the old connection must end.
+            let replaced = checked.connection.next_reconnect();
+            tokio::select! {
+                biased;
+                () = replaced => {}
+                () = self.replace_when_failed(checked, companion, is_new) => {}
+            }
+            is_new = true;
+        }
+    }
+
+    /// Checks `checked` whenever it is quiet, and at once if it `is_new`. Returns when it has failed and is replaced.
+    async fn replace_when_failed(
+        &self,
+        checked: &CheckedConnection,
+        companion: Option<&CheckedConnection>,
+        is_new: bool,
+    ) {
         let mut last_check = None;
+        if is_new {
+            if let Some(failure) = self.check_new(checked).await {
+                // The companion stays. It has just shown that it works, or is new too and has its own check.
+                return self.reconnect(checked, &failure);
+            }
+            last_check = Some(self.clock.mono());
+        }
         loop {
             self.wait_until_due(checked, last_check).await;
             let begun = self.clock.mono();
             if let Some(failure) = self.check_once(checked, begun).await {
                 self.reconnect(checked, &failure);
                 if let Some(companion) = companion
-                    && !companion.was_active_since(begun)
+                    && !companion.has_worked_since(begun)
                 {
                     self.reconnect(companion, &failure);
                 }
+                return;
             }
             last_check = Some(self.clock.mono());
         }
@@ -150,18 +183,41 @@ impl ConnectionCheck {
 
     /// Runs one check, which began at `begun`. Returns the last error if the connection's API server has failed.
     async fn check_once(&self, checked: &CheckedConnection, begun: Instant) -> Option<ApiFailure> {
-        // 1. A healthy server responds, and the check ends here.
-        if checked.read_lease(READ_TIMEOUT).await.is_ok() {
+        // A healthy server responds, and the check ends here.
+        checked.read_lease(READ_TIMEOUT).await.err()?;
+        self.confirm_failure(checked, begun).await
+    }
+
+    /// Like [`Self::check_once`], right after a reconnect. A load balancer can offer a failed server for a while, so
+    /// one failed read is enough if the Lease shows that another server is fast.
+    async fn check_new(&self, checked: &CheckedConnection) -> Option<ApiFailure> {
+        let begun = self.clock.mono();
+        let failure = checked.read_lease(READ_TIMEOUT).await.err()?;
+        // An error such as 403 may come from every server. Frequent reconnects would then only interrupt the requests.
+        if !matches!(failure.code, 0 | 500..) {
             return None;
         }
-        // 2. A renewal shows that some server works, and how fast it is.
+        sleep_until(begun + READ_TIMEOUT).await;
+        if self.has_fast_renewal_since(begun) && !checked.was_active_after(begun) {
+            return Some(failure);
+        }
+        self.confirm_failure(checked, begun).await
+    }
+
+    /// The rest of a check that began at `begun`, and whose first read has failed.
+    async fn confirm_failure(&self, checked: &CheckedConnection, begun: Instant) -> Option<ApiFailure> {
+        // A renewal shows that some server works, and how fast it is.
         let renewal_latency = self.wait_for_renewal_sent_after(self.clock.mono()).await;
-        // 3. If this server still does not respond, it is the only one with the fault.
+        // If this server still does not respond, it is the only one with the fault.
         let failure = checked.read_lease(READ_TIMEOUT.max(renewal_latency * LATENCY_FACTOR)).await.err()?;
-        if checked.was_active_since(begun) {
+        if checked.was_active_after(begun) {
             return None;
         }
         Some(failure)
+    }
+
+    fn has_fast_renewal_since(&self, time: Instant) -> bool {
+        self.last_renewal.get().is_some_and(|renewal| renewal.sent >= time && renewal.latency <= FAST_RENEWAL)
     }
 
     /// Waits until a renewal that was sent at `time` or later has succeeded, and returns its latency.
@@ -185,14 +241,23 @@ impl ConnectionCheck {
 impl CheckedConnection {
     /// Reads the Lease. A 429 counts as a success: that server works, and asks for less load.
     async fn read_lease(&self, timeout: Duration) -> Result<(), ApiFailure> {
-        match self.lease.get(timeout).await {
-            Err(failure) if failure.code != 429 => Err(failure),
-            _ => Ok(()),
+        let sent = self.lease.clock.mono();
+        if let Err(failure) = self.lease.get(timeout).await
+            && failure.code != 429
+        {
+            return Err(failure);
         }
+        *self.last_good_read.lock() = Some(sent);
+        Ok(())
     }
 
-    /// Whether the connection has made progress, or has been replaced, at `time` or later.
-    fn was_active_since(&self, time: Instant) -> bool {
-        self.connection.quiet_since() >= Some(time)
+    /// Whether the connection has made progress, or has been replaced, after `time`.
+    fn was_active_after(&self, time: Instant) -> bool {
+        self.connection.quiet_since() > Some(time)
+    }
+
+    /// Like [`Self::was_active_after`], but a successful read that was sent at `time` or later counts too.
+    fn has_worked_since(&self, time: Instant) -> bool {
+        self.was_active_after(time) || *self.last_good_read.lock() >= Some(time)
     }
 }

@@ -54,6 +54,8 @@ enum EventOutcome {
     NewChange,
     /// A bookmark, or an event that did not advance the `resourceVersion`.
     NoChange,
+    /// One of the initial objects of a streaming list. It does not advance the `resourceVersion`.
+    ListedObject,
     /// The bookmark that ends the initial objects of a streaming list, with its `resourceVersion`.
     EndOfList(String),
 }
@@ -96,9 +98,13 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
                 line.ok_or_else(|| ListWatchError::Resume("the stream ended before the end of the list".into()))?;
             watch.frames += 1;
             self.health.on_progress(Phase::Listing, self.clock.mono());
-            if let EventOutcome::EndOfList(version) = self.on_line(&line, true)? {
-                self.end_list(version);
-                return Ok(());
+            match self.on_line(&line, true)? {
+                EventOutcome::ListedObject => self.connection.on_progress(self.clock.mono()),
+                EventOutcome::NewChange | EventOutcome::NoChange => {}
+                EventOutcome::EndOfList(version) => {
+                    self.end_list(version);
+                    return Ok(());
+                }
             }
         }
     }
@@ -196,21 +202,17 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
         Ok(())
     }
 
-    /// Applies one watch event. The objects of a streaming list (`listing`) do not advance the `resourceVersion`.
+    /// Applies one watch event, which may belong to a streaming list (`listing`).
     fn on_line(&mut self, line: &Bytes, listing: bool) -> Result<EventOutcome, ListWatchError> {
         if let Some(object) = applied_object(line).and_then(|text| (self.decode)(text).ok()) {
-            self.connection.on_progress(self.clock.mono());
             let version = self.apply_decoded(object);
-            return self.on_version(Some(version).filter(|_| !listing), EventOutcome::NewChange);
+            return self.on_object(Some(version), listing);
         }
         let frame: Frame<'_> = serde_json::from_slice(line).map_err(|e| {
             let why = format!("invalid watch event: {e}");
             // Instead of a list, invalid JSON comes from a proxy while the API server is down.
             if listing { ListWatchError::Resume(why) } else { ListWatchError::Relist(why) }
         })?;
-        if matches!(&*frame.kind, "ADDED" | "MODIFIED" | "DELETED") {
-            self.connection.on_progress(self.clock.mono());
-        }
         let version = match &*frame.kind {
             "ADDED" | "MODIFIED" => self.apply_object(frame.object),
             "DELETED" => self.apply_deletion(frame.object),
@@ -219,13 +221,18 @@ impl<T: Cached, S: Sink<T>> Reflector<T, S> {
                 if let Some(end) = bookmark.as_ref().filter(|b| listing && b.ends_initial) {
                     return Ok(EventOutcome::EndOfList(end.version.clone()));
                 }
-                bookmark.map(|b| b.version)
+                let version = bookmark.map(|b| b.version);
+                return self.on_version(version.filter(|_| !listing), EventOutcome::NoChange);
             }
             "ERROR" => return Err(on_error(frame.object.get(), listing)),
             other => return Err(ListWatchError::Relist(format!("unknown watch event type: {other}"))),
         };
-        let outcome = if frame.kind == "BOOKMARK" { EventOutcome::NoChange } else { EventOutcome::NewChange };
-        self.on_version(version.filter(|_| !listing), outcome)
+        self.on_object(version, listing)
+    }
+
+    /// The outcome of an event whose object has been applied.
+    fn on_object(&mut self, version: Option<String>, listing: bool) -> Result<EventOutcome, ListWatchError> {
+        if listing { Ok(EventOutcome::ListedObject) } else { self.on_version(version, EventOutcome::NewChange) }
     }
 
     /// Advances to the `version` of an event. Returns `outcome`, or `NoChange` if the version is missing or not new.

@@ -30,6 +30,24 @@ use crate::util::lock::Mutex;
 /// The delay before each resend. In a burst, one request can be hit by several GOAWAY frames in a row.
 const RESEND_DELAYS_MS: [u64; 12] = [0, 0, 0, 1, 2, 4, 8, 16, 32, 64, 128, 256];
 
+/// How long a pool keeps a connection after a request last began on it. Streams that are still open do not count.
+#[derive(Clone, Copy)]
+pub(super) enum KeepConnections {
+    /// For 90 seconds. A connection without streams gets no pings, so a NAT may drop it unnoticed.
+    WhileUsed,
+    /// For the watches, which outlast that time. The leader's check must read over their connection, and not open another.
+    UntilClosed,
+}
+
+impl KeepConnections {
+    fn idle_timeout(self) -> Option<Duration> {
+        match self {
+            Self::WhileUsed => Some(Duration::from_secs(90)),
+            Self::UntilClosed => None,
+        }
+    }
+}
+
 type Pool = legacy::Client<HttpsConnector<Dialer>, Body>;
 type ResponseBody = Either<Incoming, Full<Bytes>>;
 pub(super) type ServerNames = Arc<dyn ResolveServerName + Send + Sync>;
@@ -40,6 +58,7 @@ pub(super) struct Transport {
     tls: ClientConfig,
     names: ServerNames,
     connection: Connection,
+    keep: KeepConnections,
     pool: Mutex<Option<(PoolKey, Arc<Pool>)>>,
 }
 
@@ -59,8 +78,9 @@ impl Transport {
         tls: ClientConfig,
         names: ServerNames,
         connection: Connection,
+        keep: KeepConnections,
     ) -> Self {
-        Self { credentials, dialer, tls, names, connection, pool: Mutex::default() }
+        Self { credentials, dialer, tls, names, connection, keep, pool: Mutex::default() }
     }
 
     /// Sends `request`. After a 401 it is sent once more if a different credential is available.
@@ -115,6 +135,7 @@ impl Transport {
         legacy::Client::builder(TokioExecutor::new())
             .timer(TokioTimer::new())
             .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(self.keep.idle_timeout())
             .http2_initial_stream_window_size(STREAM_WINDOW)
             .http2_initial_connection_window_size(CONNECTION_WINDOW)
             .http2_keep_alive_interval(PROBE_AFTER)

@@ -72,3 +72,14 @@ async fn only_a_stored_write_is_progress() {
         assert_eq!(connection.quiet_since().is_some(), is_progress, "{method} {code}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_write_that_takes_three_seconds_is_no_progress() {
+    for (latency_ms, is_progress) in [(2900, true), (3000, false)] {
+        let server = Server::default();
+        server.respond_once(move |_| slow(Duration::from_millis(latency_ms)));
+        let (client, connection) = connected(&server);
+        client.submit(&of_kind(RequestKind::JobStatus), request(Method::PATCH)).await.unwrap();
+        assert_eq!(connection.quiet_since().is_some(), is_progress, "{latency_ms} ms");
+    }
+}

@@ -19,14 +19,16 @@ const HEALTHY: Behavior = Behavior::RespondsAfter(Duration::ZERO);
 /// One connection of the leader, and the API server at its other end.
 struct Route {
     server: Server,
-    behavior: Arc<Mutex<Behavior>>,
+    /// How the server responds before the first reconnect, and after it.
+    behaviors: Arc<Mutex<[Behavior; 2]>>,
 }
 
 impl Route {
-    fn to(world: &World) -> Self {
-        let (server, behavior) = (Server::default(), Arc::new(Mutex::new(HEALTHY)));
-        let (current, storage) = (behavior.clone(), world.server.client());
-        server.respond_by_default(move |request| match *current.lock().unwrap() {
+    fn to(world: &World, connection: Connection) -> Self {
+        let (server, behaviors) = (Server::default(), Arc::new(Mutex::new([HEALTHY; 2])));
+        let (current, storage) = (behaviors.clone(), world.server.client());
+        let behavior = move || current.lock().unwrap()[usize::from(connection.generation() > 0)];
+        server.respond_by_default(move |request| match behavior() {
             Behavior::Hangs => no_response(),
             Behavior::Rejects(code) => rejection(code, "", 0),
             Behavior::RespondsAfter(latency) => {
@@ -40,11 +42,16 @@ impl Route {
                 .boxed()
             }
         });
-        Self { server, behavior }
+        Self { server, behaviors }
     }
 
     fn set(&self, behavior: Behavior) {
-        *self.behavior.lock().unwrap() = behavior;
+        *self.behaviors.lock().unwrap() = [behavior; 2];
+    }
+
+    /// A new connection will reach a healthy server.
+    fn set_until_reconnect(&self, behavior: Behavior) {
+        *self.behaviors.lock().unwrap() = [behavior, HEALTHY];
     }
 
     fn reads(&self) -> usize {
@@ -69,7 +76,9 @@ impl Leader {
         let world = World::new();
         let (mut elector, _gate) = world.candidate("me");
         elector.acquire().await;
-        let [leases, requests, watches] = std::array::from_fn(|_| Route::to(&world));
+        let (connections, metrics) = <(Connections, ReconnectMetrics)>::default();
+        let each = [Connection::default(), connections.requests.clone(), connections.watches.clone()];
+        let [leases, requests, watches] = each.map(|connection| Route::to(&world, connection));
         elector.api.client = leases.server.client();
         let clients = Clients {
             requests: requests.server.client(),
@@ -77,7 +86,6 @@ impl Leader {
             leases: leases.server.client(),
             host: "host".into(),
         };
-        let (connections, metrics) = <(Connections, ReconnectMetrics)>::default();
         let (check, leadership) = (elector.connection_check(&clients, &connections, &metrics), elector.leadership());
         world.tasks.spawn(async move {
             tokio::select! {
@@ -166,24 +174,86 @@ async fn progress_during_a_check_prevents_the_reconnect() {
 async fn a_server_that_hangs_or_rejects_is_left_once_with_both_connections() {
     for behavior in [Behavior::Hangs, Behavior::Rejects(500), Behavior::Rejects(401)] {
         let leader = Leader::start().await;
-        leader.requests.set(behavior);
-        leader.watches.set(behavior);
+        leader.requests.set_until_reconnect(behavior);
+        leader.watches.set_until_reconnect(behavior);
         assert!(run_for(secs(8), leader.connections.requests.next_reconnect()).await);
-        leader.set_all(HEALTHY);
         sleep(secs(60)).await;
         assert_eq!(leader.reconnects(), [1, 1]);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_watches_follow_the_requests_unless_they_make_progress() {
+async fn watches_whose_own_read_succeeds_stay_while_the_requests_move() {
     let leader = Leader::start().await;
     leader.requests.set(Behavior::Hangs);
+    sleep(secs(60)).await;
+    let [requests, watches] = leader.reconnects();
+    assert!(requests > 10 && watches == 0, "{requests} {watches}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_watches_follow_the_requests_before_their_own_check_ends() {
+    let leader = Leader::start().await;
+    leader.requests.set(Behavior::Hangs);
+    leader.watches.set(Behavior::Hangs);
+    // This delays the first check of the watches until 5 s.
+    leader.connections.watches.on_progress(leader.clock.mono());
     sleep(secs(8)).await;
     assert_eq!(leader.reconnects(), [1, 1]);
-    // The new connection has reached the same server.
-    leader.make_progress(&leader.connections.watches, 14).await;
-    assert_eq!(leader.reconnects(), [2, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_list_is_not_interrupted() {
+    let leader = Leader::start().await;
+    leader.requests.set(Behavior::Hangs);
+    leader.watches.set(Behavior::Hangs);
+    leader.make_progress(&leader.connections.watches, 120).await;
+    let [requests, watches] = leader.reconnects();
+    assert!(requests > 10 && watches == 0, "{requests} {watches}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_new_connection_to_a_failed_server_is_left_after_three_seconds() {
+    for behavior in [Behavior::Hangs, Behavior::Rejects(500), Behavior::Rejects(504)] {
+        let leader = Leader::start().await;
+        leader.requests.set(behavior);
+        leader.watches.set(behavior);
+        leader.connections.requests.next_reconnect().await;
+        sleep(secs(31)).await;
+        assert_eq!(leader.reconnects(), [1 + 10, 1 + 10]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_new_connection_is_kept_if_the_renewals_are_slow_too() {
+    let leader = Leader::start().await;
+    leader.requests.set(Behavior::Hangs);
+    leader.connections.requests.next_reconnect().await;
+    leader.leases.set(Behavior::RespondsAfter(Duration::from_millis(1500)));
+    leader.requests.set(Behavior::RespondsAfter(secs(4)));
+    sleep(secs(60)).await;
+    assert_eq!(leader.reconnects(), [1, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_that_no_server_lets_us_read_causes_reconnects_no_sooner_than_a_usual_check() {
+    let leader = Leader::start().await;
+    leader.requests.set(Behavior::Rejects(403));
+    leader.connections.requests.next_reconnect().await;
+    for _ in 0..5 {
+        let begun = leader.clock.mono();
+        leader.connections.requests.next_reconnect().await;
+        assert!(leader.clock.mono() - begun >= secs(5));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_connection_that_makes_progress_is_kept_although_its_reads_fail() {
+    let leader = Leader::start().await;
+    leader.requests.set(Behavior::Hangs);
+    leader.connections.requests.next_reconnect().await;
+    leader.make_progress(&leader.connections.requests, 60).await;
+    assert_eq!(leader.reconnects(), [1, 0]);
 }
 
 #[tokio::test(start_paused = true)]

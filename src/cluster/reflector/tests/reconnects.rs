@@ -67,18 +67,30 @@ async fn a_list_that_a_reconnect_interrupts_starts_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn objects_are_progress_and_bookmarks_and_errors_are_not() {
+async fn the_objects_of_a_page_are_progress_and_watch_events_are_not() {
     let server = Server::default();
     list(&server, "10", &[thing("a", "1")]);
     let stream = watch(&server);
     let rig = Rig::paged(&server);
     settle().await;
     assert!(rig.connection.quiet_since().is_some());
-    assert!(rig.is_progress(|| stream.frame("MODIFIED", &thing("a", "11"))).await);
-    assert!(rig.is_progress(|| stream.frame("DELETED", &thing("a", "12"))).await);
+    assert!(!rig.is_progress(|| stream.frame("MODIFIED", &thing("a", "11"))).await);
+    assert!(!rig.is_progress(|| stream.frame("DELETED", &thing("a", "12"))).await);
     assert!(!rig.is_progress(|| stream.bookmark("13")).await);
     let next = watch(&server);
     assert!(!rig.is_progress(|| drop(stream)).await, "a new watch has opened");
     assert!(!rig.is_progress(|| next.gone()).await);
+    rig.finish().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_objects_of_a_streaming_list_are_progress_until_it_ends() {
+    let server = Server::default();
+    let stream = watch(&server);
+    let rig = Rig::streamed(&server);
+    assert!(rig.is_progress(|| stream.frame("ADDED", &thing("a", "1"))).await);
+    assert!(!rig.is_progress(|| stream.bookmark("2")).await);
+    assert!(!rig.is_progress(|| stream.end_of_list("10")).await);
+    assert!(!rig.is_progress(|| stream.frame("ADDED", &thing("b", "11"))).await);
     rig.finish().await;
 }
