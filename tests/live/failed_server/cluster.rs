@@ -10,7 +10,9 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
+use chrono::{DateTime, Utc};
 use serde_json::{Value, json};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio_util::task::TaskTracker;
 
 use super::balancer::{Balancer, Targets};
@@ -18,10 +20,27 @@ use super::stored::Creations;
 use crate::proxy::{Mode, Proxy};
 use crate::support::controlplane::{ControlPlane, Options, free_ports};
 use crate::support::kubelet;
+use crate::support::process::signal;
 use crate::support::turns::{self, Load};
 
 const REPLICAS: [&str; 2] = ["replica-0", "replica-1"];
 const LEASE: &str = "cronjob-controller";
+const RECONNECTING: &str = "reconnecting, because an API server has failed";
+const KUBERNETES_CONTROLLERS: &str = "kubernetes-cronjob,kubernetes-job,kubernetes-ttl-after-finished";
+
+/// Limits the clusters that run at a time.
+static CLUSTERS: Semaphore = Semaphore::const_new(3);
+
+/// What the replicas run. In no case do they poll for a missing API, which would keep their connections in use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Controllers {
+    /// Kubernetes' CronJobs, and all Jobs.
+    Kubernetes,
+    /// Kubernetes' CronJobs, and the Jobs whose `managedBy` names us.
+    MarkedJobs,
+    /// Volcano's CronJobs too. Its CRDs are installed.
+    WithVolcano,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Server {
@@ -61,13 +80,22 @@ pub(super) struct Cluster {
     /// Between the second server and etcd.
     second_to_etcd: Proxy,
     balancer: Balancer,
+    /// The pids, in the order of [`REPLICAS`].
+    replicas: Vec<u32>,
+    _permit: SemaphorePermit<'static>,
 }
 
 impl Cluster {
-    /// Returns once a replica leads. Its Job controller runs the Jobs that `job_controller` selects: `all` or `marked`.
-    pub(super) async fn start(placement: Placement, job_controller: &str) -> Self {
+    /// Returns once a replica leads.
+    pub(super) async fn start(placement: Placement, controllers: Controllers) -> Self {
+        let permit = CLUSTERS.acquire().await.unwrap();
         turns::take(Load::Timed);
-        let mut cluster = Self::without_replicas().await;
+        let mut cluster = Self::without_replicas(permit).await;
+        if controllers == Controllers::WithVolcano {
+            let crds = concat!(env!("CARGO_MANIFEST_DIR"), "/config/crd");
+            cluster.plane.kubectl_ok(&["create", "--filename", crds]);
+            cluster.plane.kubectl_ok(&["wait", "--for=condition=Established", "--filename", crds]);
+        }
         // A replica opens its connection for watches when it starts, and that for requests when it becomes the leader.
         // So the test holds the Lease until the watches are in place.
         let spec = json!({"holderIdentity": "test", "leaseDurationSeconds": 3600});
@@ -77,7 +105,7 @@ impl Cluster {
         cluster.plane.send("create", &lease);
         cluster.balancer.set(cluster.targets(placement.lease, placement.watches));
         for name in REPLICAS {
-            cluster.start_replica(name, job_controller).await;
+            cluster.start_replica(name, controllers).await;
         }
         cluster.balancer.set(cluster.targets(placement.lease, placement.requests));
         cluster.plane.ctl(&format!(r#"patch lease {LEASE} --type=merge --patch={{"spec":{{"holderIdentity":""}}}}"#));
@@ -86,7 +114,7 @@ impl Cluster {
         cluster
     }
 
-    async fn without_replicas() -> Self {
+    async fn without_replicas(permit: SemaphorePermit<'static>) -> Self {
         let (mut plane, tasks) = (ControlPlane::start(Options::without_accounts()).await, TaskTracker::new());
         let first_address = address_of(&plane.server);
         let first = ApiServer {
@@ -114,16 +142,24 @@ impl Cluster {
             servers: [first, second],
             second_to_etcd,
             balancer: Balancer::start(targets, &tasks).await,
+            replicas: Vec::new(),
+            _permit: permit,
         }
     }
 
     /// Starts a replica with the default Lease, and waits until it has filled its caches.
-    async fn start_replica(&mut self, name: &str, job_controller: &str) {
+    async fn start_replica(&mut self, name: &str, controllers: Controllers) {
+        // Each API has a cache of CronJobs and one of Jobs. The Pods have one more.
+        let (volcano, job_controller, caches) = match controllers {
+            Controllers::Kubernetes => ("", "all", 3),
+            Controllers::MarkedJobs => ("", "marked", 3),
+            Controllers::WithVolcano => (",volcano-cronjob", "all", 5),
+        };
         let built = || env!("CARGO_BIN_EXE_cronjob-controller").into();
         let mut command = Command::new(std::env::var_os("CRONJOB_FAILED_SERVER_BINARY").unwrap_or_else(built));
         command.env_clear().args([
             "run",
-            "--controllers=kubernetes-cronjob,kubernetes-job,kubernetes-ttl-after-finished",
+            &format!("--controllers={KUBERNETES_CONTROLLERS}{volcano}"),
             "--metrics-bind-address=0",
             "--health-probe-bind-address=0",
             "--logging-format=json",
@@ -131,9 +167,8 @@ impl Cluster {
             &format!("--kubeconfig={}", self.plane.admin_kubeconfig().display()),
             &format!("--master=https://{}", self.balancer.address),
         ]);
-        self.plane.spawn(name, &mut command);
-        // The CronJobs, the Jobs and the Pods.
-        let has_synced = || (self.plane.logged(name).matches("cache synced").count() >= 3).then_some(());
+        self.replicas.push(self.plane.spawn(name, &mut command));
+        let has_synced = || (self.plane.logged(name).matches("cache synced").count() >= caches).then_some(());
         self.plane.eventually(name, "the caches", has_synced).await;
     }
 
@@ -157,6 +192,19 @@ impl Cluster {
         self.route_to(Server::First);
     }
 
+    /// Sends new connections for requests and watches to `server`, and those for the Lease to the first.
+    pub(super) fn route_requests_and_watches_to(&self, server: Server) {
+        self.balancer.set(self.targets(Server::First, server));
+    }
+
+    /// Stops the leader, and waits until the standby has taken over.
+    pub(super) async fn fail_over(&self) {
+        let leader = REPLICAS.iter().position(|name| self.plane.logged(name).contains("became leader")).unwrap();
+        signal(self.replicas[leader], "TERM");
+        let has_new_leader = || (self.logged("became leader").len() == 2).then_some(());
+        self.plane.eventually(REPLICAS[1 - leader], "a new leader", has_new_leader).await;
+    }
+
     /// Ends all faults of the proxies.
     pub(super) fn repair(&self) {
         for proxy in [&self.second_to_etcd, self.network(Server::First), self.network(Server::Second)] {
@@ -174,10 +222,18 @@ impl Cluster {
 
     /// The connection of each reconnect that a replica has logged, sorted.
     pub(super) fn reconnects(&self) -> Vec<String> {
-        let warnings = self.logged("reconnecting, because an API server has failed");
+        let warnings = self.logged(RECONNECTING);
         let mut connections: Vec<_> = warnings.iter().map(|line| line["connection"].as_str().unwrap().into()).collect();
         connections.sort();
         connections
+    }
+
+    /// The seconds from each reconnect of `connection` to the next.
+    pub(super) fn seconds_between_reconnects(&self, connection: &str) -> Vec<f64> {
+        let mut warnings = self.logged(RECONNECTING);
+        warnings.retain(|line| line["connection"] == connection);
+        let time = |line: &Value| line["timestamp"].as_str().unwrap().parse::<DateTime<Utc>>().unwrap();
+        warnings.windows(2).map(|pair| (time(&pair[1]) - time(&pair[0])).as_seconds_f64()).collect()
     }
 
     /// The lines in the replicas' logs whose message begins with `start`.

@@ -4,6 +4,7 @@
 //! `CRONJOB_FAILED_SERVER_BINARY` names another build of the controller to test.
 
 mod balancer;
+mod busy;
 mod cluster;
 mod runs;
 mod stored;
@@ -17,7 +18,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use self::cluster::Server::{First, Second};
-use self::cluster::{Cluster, Placement};
+use self::cluster::{Cluster, Controllers, Placement};
 use self::runs::Runs;
 use crate::proxy::Mode;
 use crate::support::installed::pod_template;
@@ -37,7 +38,7 @@ fn seconds(count: u64) -> Duration {
 /// After one undisturbed minute, `fault` begins five seconds before the next and lasts for three scheduled times. Asserts
 /// that all runs start once and in time, without a failover. Returns the reconnects.
 async fn reconnects_after(placement: Placement, fault: impl FnOnce(&Cluster)) -> Vec<String> {
-    let cluster = Cluster::start(placement, "all").await;
+    let cluster = Cluster::start(placement, Controllers::Kubernetes).await;
     let mut runs = Runs::from_next_minute().await;
     runs.add_frequent(&cluster, 4).await;
     runs.add_daily(&cluster, &[1, 1, 2, 3]).await;
@@ -71,7 +72,7 @@ async fn the_leader_leaves_a_server_that_has_lost_etcd() {
 async fn the_leader_leaves_a_failed_server_that_has_only_its_requests() {
     let placement = Placement { requests: Second, ..Placement::all_on(First) };
     let reconnects = reconnects_after(placement, lose_etcd).await;
-    // The watches follow unless an event has arrived during the check.
+    // The watches follow unless their own read falls within the check.
     assert!(reconnects == BOTH || reconnects == ["requests"], "{reconnects:?}");
 }
 
@@ -95,7 +96,7 @@ async fn the_leader_leaves_a_server_that_drops_all_packets() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a control plane"]
 async fn no_run_is_lost_while_both_servers_are_restarted_in_turn() {
-    let mut cluster = Cluster::start(Placement::all_on(Second), "all").await;
+    let mut cluster = Cluster::start(Placement::all_on(Second), Controllers::Kubernetes).await;
     let mut runs = Runs::from_next_minute().await;
     runs.add_frequent(&cluster, 3).await;
     runs.add_daily(&cluster, &[1, 1, 2, 2]).await;
@@ -110,7 +111,7 @@ async fn no_run_is_lost_while_both_servers_are_restarted_in_turn() {
 /// The second server's connection to etcd freezes while a webhook holds the creates of three Pods. It thaws after
 /// `frozen_for`, and etcd then gets what was sent to it.
 async fn freeze_etcd_during_pod_creates(frozen_for: Duration) {
-    let cluster = Cluster::start(Placement::all_on(Second), "all").await;
+    let cluster = Cluster::start(Placement::all_on(Second), Controllers::Kubernetes).await;
     let (arrived, admitted) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
     let gates = (arrived.clone(), admitted.clone());
     let hold = move |_request| {
@@ -159,7 +160,7 @@ async fn a_pod_that_the_failed_server_never_stores_is_created_within_a_minute() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a control plane"]
 async fn a_job_that_is_deleted_while_the_watches_are_interrupted_gets_no_new_pod() {
-    let mut cluster = Cluster::start(Placement::all_on(Second), "marked").await;
+    let mut cluster = Cluster::start(Placement::all_on(Second), Controllers::MarkedJobs).await;
     // The built-in Job controller removes the finalizer from the Pod of a deleted Job, also of one that it does not manage.
     cluster.plane.start_controller_manager("garbage-collector-controller,job-controller", &[]);
     let names: Vec<String> = (0..8).map(|index| format!("job{index}")).collect();
@@ -185,7 +186,7 @@ async fn a_job_that_is_deleted_while_the_watches_are_interrupted_gets_no_new_pod
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a control plane"]
 async fn faults_that_all_servers_share_cause_no_reconnect() {
-    let cluster = Cluster::start(Placement::all_on(Second), "all").await;
+    let cluster = Cluster::start(Placement::all_on(Second), Controllers::Kubernetes).await;
     cluster.plane.add_webhook("hanging", "jobs,pods", |_request| std::future::pending()).await;
     cluster.plane.ctl(&format!("label namespace default {LABEL}=hanging"));
     let mut runs = Runs::from_next_minute().await;

@@ -45,7 +45,7 @@ impl Runs {
             ("ttl", json!({"jobTemplate": ttl})),
             ("deadline", json!({"startingDeadlineSeconds": 30})),
         ] {
-            self.create(cluster, name, "* * * * *", spec).await;
+            self.create(cluster, name, "* * * * *", spec, 0).await;
             (0..=last_minute).for_each(|minute| self.expect(name, minute));
         }
     }
@@ -54,18 +54,19 @@ impl Runs {
     pub(super) async fn add_daily(&mut self, cluster: &Cluster, minutes: &[i64]) {
         for (index, minute) in minutes.iter().enumerate() {
             let (name, time) = (format!("daily{index}"), self.first + TimeDelta::minutes(*minute));
-            self.create(cluster, &name, &time.format("%M %H * * *").to_string(), json!({})).await;
+            self.create(cluster, &name, &time.format("%M %H * * *").to_string(), json!({}), *minute).await;
             self.expect(&name, *minute);
         }
     }
 
-    async fn create(&self, cluster: &Cluster, name: &str, schedule: &str, mut spec: Value) {
+    async fn create(&self, cluster: &Cluster, name: &str, schedule: &str, mut spec: Value, first_minute: i64) {
         spec["schedule"] = schedule.into();
         spec["timeZone"] = "Etc/UTC".into();
         spec["jobTemplate"]["spec"]["template"] = pod_template("complete");
         let cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": spec});
         request(&cluster.admin, Method::POST, CRONJOBS, &cronjob).await.unwrap();
-        assert!(self.now() < 0.0, "the machine is too slow to create {name} before its first run");
+        let is_in_time = self.now() < (first_minute * 60) as f64;
+        assert!(is_in_time, "the machine is too slow to create {name} before its first run");
     }
 
     fn expect(&mut self, cronjob: &str, minute: i64) {
