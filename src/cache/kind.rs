@@ -13,8 +13,8 @@ use super::view::project;
 use crate::api::{ACCESS_REVIEWS_PATH, DecodeError, ResourceKind};
 use crate::clock::Clock;
 use crate::cluster::{
-    Cached, Change, Connection, Decode, JSON, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions, Store,
-    Variant,
+    Cached, Change, Connection, Decode, JSON, Phase, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions,
+    Store, Variant,
 };
 use crate::latest::Latest;
 use crate::util::lock::Mutex;
@@ -77,6 +77,14 @@ impl CacheStatus {
     }
 }
 
+/// The first list of a cache, while it is under way or waits for another one.
+#[derive(Clone, Copy)]
+pub(crate) struct FirstList {
+    pub(crate) demanded_at: Instant,
+    /// When this list, or the one that it waits for, last received an object. No earlier than `demanded_at`.
+    pub(crate) progress_at: Instant,
+}
+
 type Subscriber<T> = Box<dyn Fn(Change<T>) + Send + Sync>;
 
 /// The shared cache of one kind. It dereferences to its store, and clones refer to the same cache.
@@ -91,6 +99,8 @@ struct Inner<T> {
     /// Cancelled when a controller first needs the cache, which starts the reflector.
     demanded: CancellationToken,
     demanded_at: OnceLock<Instant>,
+    /// The cache of [`WatchConfig::after`], until this one begins its first list.
+    waits_for: Mutex<Option<CacheStatus>>,
     clock: Clock,
 }
 
@@ -142,9 +152,9 @@ impl<T> Deref for Cache<T> {
 
 impl<T: Cached> Cache<T> {
     pub(super) fn new(resource: ResourceKind, clock: &Clock) -> Self {
-        let (store, subscribers, demanded, demanded_at) = <(Store<T>, _, _, _)>::default();
+        let (store, subscribers, demanded, demanded_at, waits_for) = <(Store<T>, _, _, _, _)>::default();
         let status = CacheStatus { resource, health: ReflectorHealth::new(clock.mono()), synced: store.sync_state() };
-        Self(Arc::new(Inner { store, status, subscribers, demanded, demanded_at, clock: clock.clone() }))
+        Self(Arc::new(Inner { store, status, subscribers, demanded, demanded_at, waits_for, clock: clock.clone() }))
     }
 
     pub(crate) fn status(&self) -> &CacheStatus {
@@ -163,6 +173,17 @@ impl<T: Cached> Cache<T> {
     pub(crate) fn expected_until(&self, max_wait: Duration) -> Option<Instant> {
         let until = *self.0.demanded_at.get()? + max_wait;
         (self.0.clock.mono() < until && self.status().state() == SyncState::Syncing).then_some(until)
+    }
+
+    /// Returns `None` if the cache is not demanded, or is not syncing.
+    pub(crate) fn first_list(&self) -> Option<FirstList> {
+        let demanded_at = *self.0.demanded_at.get()?;
+        if self.status().state() != SyncState::Syncing {
+            return None;
+        }
+        let waits_for = self.0.waits_for.lock();
+        let listing = waits_for.as_ref().unwrap_or(self.status());
+        Some(FirstList { demanded_at, progress_at: listing.health.report().last_progress.max(demanded_at) })
     }
 
     /// Registers a handler for every change. Call it before the caches run. The reflector's metrics are exported under
@@ -202,6 +223,8 @@ impl<T: Cached> Cache<T> {
         .reporting(status.health.clone(), names.map(|name| source.metrics.for_resource(&name)));
         reflector.variant = watch.variant;
         let (source, status, demanded, stop) = (source.clone(), status.clone(), demanded.clone(), stop.clone());
+        self.0.waits_for.lock().clone_from(&watch.after);
+        let cache = self.clone();
         tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
             demanded.cancelled().await;
             if watch.is_optional {
@@ -209,6 +232,8 @@ impl<T: Cached> Cache<T> {
             }
             if let Some(first) = watch.after {
                 first.settled().await;
+                status.health.on_progress(Phase::Listing, source.clock.mono());
+                *cache.0.waits_for.lock() = None;
             }
             reflector.run(stop).await;
         }));

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::kind::WatchConfig;
-pub(crate) use self::kind::{Cache, CacheSource, CacheStatus, SyncState, qualified};
+pub(crate) use self::kind::{Cache, CacheSource, CacheStatus, FirstList, SyncState, qualified};
 pub(crate) use self::pod::CachedPod;
 pub(crate) use self::view::CacheView;
 use crate::api::{

@@ -168,6 +168,7 @@ impl Manager {
         let held_alerts = Arc::new(HeldAlerts::new(clock.clone()));
         let queues = Arc::default();
         let log_rate = super::cronjob::LogRate::new(&clock);
+        let history_pace = Arc::new(super::cronjob::HistoryPace::new(clock.clone()));
         let new_scheduler_queue = || Arc::new(SchedulerQueue::new(clock.clone(), metrics.jobs.clone()));
         let scheduler_queue = run_options.wait_for_scheduler.then(new_scheduler_queue);
         let scope = |(namespace, seed): (Option<Arc<str>>, u64)| {
@@ -196,6 +197,7 @@ impl Manager {
                 tables: tables.clone(),
                 held_alerts: held_alerts.clone(),
                 log_rate: log_rate.clone(),
+                history_pace: history_pace.clone(),
                 queues: Arc::clone(&queues),
             }
         };

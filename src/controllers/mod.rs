@@ -80,6 +80,7 @@ struct Deps {
     tables: cronjob::Tables,
     held_alerts: Arc<held_alerts::HeldAlerts>,
     log_rate: cronjob::LogRate,
+    history_pace: Arc<cronjob::HistoryPace>,
     queues: Arc<crate::health::Queues>,
 }
 

@@ -11,7 +11,7 @@ use crate::model::{
     CronJobSelector, Flavor, Job, JobObject, NotificationKind, NotificationRoute, ObjectKey, OutputLimits, Recipient,
     Uid, WallTime,
 };
-use crate::monitor::{Effect, LiveObjects, Monitor, Sources, Watch, announcements};
+use crate::monitor::{Effect, FirstLists, LiveObjects, Monitor, Sources, Watch, announcements};
 use crate::plan::{Calendar, CronJobObject};
 use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence};
 use crate::reconcile::{Reconcile, ReconcileProgress, ReconcileRequest, ReconcileResponse};
@@ -107,7 +107,11 @@ impl Sources for FixedSources {
         false
     }
 
-    fn awaits_evidence(&self, _cronjob: &CronJobObject) -> bool {
+    fn first_lists(&self, _cronjob: &CronJobObject) -> FirstLists {
+        FirstLists::Over
+    }
+
+    fn awaits_admissions(&self, _cronjob: &ObjectKey) -> bool {
         false
     }
 

@@ -166,6 +166,22 @@ impl History {
     /// The number of entries that are stored.
     pub(crate) const KEPT: usize = 10;
 
+    /// Whether it holds only the start of the observation, and the runs that had ended before. No other CronJob and no
+    /// receiver waits for such a history, and the next leader can derive the same from the Jobs.
+    pub(crate) fn has_only_unobserved_past(&self) -> bool {
+        let SchedulingState { consecutive_failures, next, marked, observed, observed_schedule, .. } = self.scheduling;
+        let untouched =
+            SchedulingState { consecutive_failures, next, marked, observed, observed_schedule, ..Default::default() };
+        let has_ended_before = |record: &RunRecord| match record {
+            RunRecord::Finished(run) => run.end().is_some_and(|end| Some(end) < observed),
+            RunRecord::Skipped(_) => false,
+        };
+        self.scheduling == untouched
+            && self.log.runs.iter().all(has_ended_before)
+            && self.reports.incident.is_none()
+            && self.reports.unsent.is_empty()
+    }
+
     pub(crate) fn empty() -> &'static Self {
         static EMPTY: History = History {
             scheduling: SchedulingState {

@@ -112,7 +112,7 @@ impl Monitor<'_> {
         if review.wrong_zone.is_some() || review.outcomes.iter().any(is_miss) {
             return true;
         }
-        let would_announce = !route.0.is_empty() && !self.awaits_evidence;
+        let would_announce = !route.0.is_empty() && !self.awaits_evidence();
         would_announce && review.assessment.may_rest_on_stale_cache(handle.history().incident())
     }
 

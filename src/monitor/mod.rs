@@ -10,6 +10,7 @@
 //!   the status.
 
 mod confirmation;
+mod first_lists;
 mod gauges;
 mod hold;
 mod incident;
@@ -27,6 +28,7 @@ use chrono::TimeDelta;
 
 use self::confirmation::CacheTrust;
 pub(crate) use self::confirmation::{Confirmation, LiveObjects};
+pub(crate) use self::first_lists::FirstLists;
 pub(crate) use self::hold::AlertHold;
 pub(crate) use self::incident::announcements;
 pub(crate) use self::logs::LogRead;
@@ -37,14 +39,14 @@ pub(crate) use self::state::MonitorState;
 use crate::diagnosis::{FailedContainer, JobFindings};
 use crate::health::Assessment;
 use crate::model::{
-    CronJobGauges, EventContent, Job, JobObject, JobResult, NotificationRoute, ObjectKey, OutputLimits, RunRecord, Uid,
-    WallTime,
+    CronJobGauges, EventContent, Job, JobObject, JobResult, NotificationRoute, ObjectKey, OutputLimits, Role,
+    RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 use crate::query::{AsOf, CronJobSnapshot, Evidence};
 use crate::reconcile::HistoryHandle;
 
-/// How soon to reconcile again while Pods, events or logs are still being read.
+/// How soon to reconcile again while logs, or the events of a PodGroup, are still being read.
 const RECHECK_EVIDENCE_AFTER: TimeDelta = TimeDelta::seconds(1);
 
 /// The caches and the settings that the monitor reads. No method sends a request.
@@ -76,8 +78,11 @@ pub(crate) trait Sources: Sync {
     /// The flag `--read-logs`.
     fn reads_logs(&self) -> bool;
 
-    /// Whether a Job of `cronjob` may need a diagnosis, and the Pods or events for it are still being read.
-    fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool;
+    /// The stage of the wait for the first lists of Pods and events. It is over if no Job of `cronjob` needs them.
+    fn first_lists(&self, cronjob: &CronJobObject) -> FirstLists;
+
+    /// Whether the events that say why a Volcano Job of `cronjob` is not admitted are being read.
+    fn awaits_admissions(&self, cronjob: &ObjectKey) -> bool;
 
     /// `output` with the administrator's current patterns applied, or `None` if that changes nothing.
     fn mask_again(&self, output: &str) -> Option<String>;
@@ -117,14 +122,19 @@ pub(crate) struct MonitorSummary {
     /// When the health may change. It also applies after a failed reconcile.
     pub(crate) assess_at: Option<WallTime>,
     pub(crate) hold: Option<AlertHold>,
+    /// The CronJob needs a reconcile when the wait for the first lists has passed this stage.
+    pub(crate) enqueue_after: Option<FirstLists>,
 }
 
 /// Monitors one CronJob for the duration of one reconcile.
 pub(crate) struct Monitor<'a> {
     sources: &'a dyn Sources,
     state: &'a mut MonitorState,
-    /// See [`Sources::awaits_evidence`]. Outcomes are recorded in the meantime, but no notifications are sent.
-    awaits_evidence: bool,
+    /// Whether logs or the events of a PodGroup are being read for this CronJob.
+    awaits_reads: bool,
+    first_lists: FirstLists,
+    /// The last stage of `first_lists` in which the notifications wait.
+    held_through: Option<FirstLists>,
     /// `None` until the decision is made, and while the caches are unconfirmed.
     assessment: Option<Box<Assessment>>,
     /// Why the incident was not updated.
@@ -137,7 +147,9 @@ impl<'a> Monitor<'a> {
         Self {
             sources,
             state,
-            awaits_evidence: sources.awaits_evidence(cronjob),
+            awaits_reads: sources.awaits_admissions(&cronjob.key),
+            first_lists: sources.first_lists(cronjob),
+            held_through: None,
             assessment: None,
             hold: None,
             revisit_at: None,
@@ -153,7 +165,7 @@ impl<'a> Monitor<'a> {
         }
         let mut logs = self.state.take_logs();
         let reads = logs.advance(&containers, cronjob.history.get(), now);
-        self.awaits_evidence |= logs.are_awaited(now);
+        self.awaits_reads |= logs.are_awaited(now);
         self.state.set_logs(logs);
         reads.into_iter().map(Effect::ReadLog).collect()
     }
@@ -184,6 +196,7 @@ impl<'a> Monitor<'a> {
             return Vec::new();
         };
         let route = self.sources.route(handle.stored());
+        self.hold_for_first_lists(handle, &review.assessment);
         match self.trust(handle, &review, &route) {
             CacheTrust::NotNeeded => {}
             CacheTrust::Unconfirmed(effect) => {
@@ -205,9 +218,10 @@ impl<'a> Monitor<'a> {
         }
         self.revisit_at = review.revisit_at;
         incident::update_clocks(handle, &review.assessment);
-        if self.awaits_evidence {
+        self.hold_for_first_lists(handle, &review.assessment);
+        if self.awaits_evidence() {
             self.hold = Some(AlertHold::Evidence);
-            if !route.0.is_empty() || handle.history().log.last_failure.is_some() {
+            if self.awaits_reads && (!route.0.is_empty() || handle.history().log.last_failure.is_some()) {
                 review.assessment.look_again_at = Some(handle.time() + RECHECK_EVIDENCE_AFTER);
             }
         } else if review.is_ahead {
@@ -219,6 +233,21 @@ impl<'a> Monitor<'a> {
         review.assessment.look_again_at = review.assessment.look_again_at.into_iter().chain(store_at).min();
         self.assessment = Some(Box::new(review.assessment));
         effects
+    }
+
+    /// A hold lasts for the rest of the reconcile, because the caches are not confirmed for a CronJob that is held.
+    fn hold_for_first_lists(&mut self, handle: &HistoryHandle<'_, '_>, assessment: &Assessment) {
+        self.held_through = self.held_through.max(self.first_lists.holds_through(handle, assessment));
+    }
+
+    /// Whether the notifications wait for Pods, events or logs. Outcomes are recorded in the meantime.
+    fn awaits_evidence(&self) -> bool {
+        self.awaits_reads || self.held_through.is_some()
+    }
+
+    /// Whether a cause that is diagnosed now may be incomplete.
+    fn expects_more_evidence(&self) -> bool {
+        self.awaits_reads || self.first_lists != FirstLists::Over
     }
 
     /// Assesses the CronJob and finds the outcomes that its history lacks. Returns `None` while the Job cache has not
@@ -260,7 +289,17 @@ impl<'a> Monitor<'a> {
 
     /// The assessment, if receivers may be notified of it.
     pub(crate) fn announceable(&self) -> Option<&Assessment> {
-        self.assessment.as_deref().filter(|_| !self.awaits_evidence)
+        self.assessment.as_deref().filter(|_| !self.awaits_evidence())
+    }
+
+    /// Whether the reconcile would write the first history of a healthy, observed CronJob, and nothing waits for that.
+    /// Call it after [`Self::assess`].
+    pub(crate) fn may_delay_history(&self, handle: &HistoryHandle<'_, '_>) -> bool {
+        let is_healthy = self.assessment.as_ref().is_some_and(|assessment| assessment.reasons().next().is_none());
+        is_healthy
+            && handle.role() == Role::Observes
+            && handle.needs_first_write()
+            && handle.history().has_only_unobserved_past()
     }
 
     /// Returns the gauges and the requeue times. Call it once the reconcile has finished.
@@ -269,7 +308,9 @@ impl<'a> Monitor<'a> {
         let look_again_at = assessment.and_then(|assessment| assessment.look_again_at);
         let retry_at = self.state.logs().and_then(Logs::retry_at);
         let unstored_until = incident::unstored_until(handle);
+        let has_deferred_outcome = self.first_lists != FirstLists::Over && self.state.has_unreported_outcome();
         MonitorSummary {
+            enqueue_after: self.held_through.or(has_deferred_outcome.then_some(FirstLists::Prolonged)),
             hold: self.hold.or(unstored_until.map(|_| AlertHold::NotStored)),
             gauges: assessment.map(|assessment| gauges::gauges(handle, assessment)),
             revisit_at: self.revisit_at,

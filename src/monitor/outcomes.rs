@@ -43,7 +43,7 @@ impl Monitor<'_> {
                 }
             }
         }
-        if !self.awaits_evidence {
+        if !self.expects_more_evidence() {
             for unexplained in self.state.take_unexplained() {
                 effects.extend(self.explain_again(handle, unexplained));
             }
@@ -62,7 +62,7 @@ impl Monitor<'_> {
         let run = self.with_output(handle, run, job);
         handle.amend(&run);
         if let Some(job) = known
-            && self.awaits_evidence
+            && self.expects_more_evidence()
             && run.result != JobResult::Succeeded
         {
             self.state.add_unexplained(Unexplained { run, job, needs_report: false });

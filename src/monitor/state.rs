@@ -35,6 +35,10 @@ impl MonitorState {
         self.0.as_mut()?.unexplained.iter_mut().rfind(|unexplained| unexplained.run.is_same(run))
     }
 
+    pub(super) fn has_unreported_outcome(&self) -> bool {
+        self.0.as_ref().is_some_and(|pending| pending.unexplained.iter().any(|unexplained| unexplained.needs_report))
+    }
+
     pub(super) fn take_unexplained(&mut self) -> Vec<Unexplained> {
         self.take(|pending| &mut pending.unexplained)
     }

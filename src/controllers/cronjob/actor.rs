@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::checks::breach_of;
 use super::coordination::TableCoordinator;
 use super::failover::FailoverState;
-use super::monitor_io::{Notified, Reported};
+use super::monitor_io::{Notified, Reported, Turn};
 use super::permissions::Patch;
 use super::shared::Shared;
 use crate::api::history_size;
@@ -103,12 +103,13 @@ impl CronJobs {
     }
 
     /// Runs `reconcile` to its end and sends its requests. The monitor assesses the CronJob's health between the
-    /// decision and the writes, and its notifications are then passed to the notifier.
+    /// decision and the writes, and its notifications are then passed to the notifier. `turn` is that for a first history.
     async fn drive(
         &self,
         reconcile: &mut Reconcile<'_>,
         monitor: &mut Monitor<'_>,
         notified: &mut Notified,
+        turn: &mut Option<Box<Turn>>,
         engine: &StepContext,
     ) {
         let shared = &self.shared;
@@ -122,11 +123,15 @@ impl CronJobs {
                 ReconcileProgress::Decided => {
                     let effects = monitor.assess(&mut reconcile.history_handle());
                     shared.apply(reconcile.base(), effects);
+                    self.pace_first_history(reconcile, monitor, turn);
                 }
                 ReconcileProgress::Request(request) => {
                     // Notify first, because a write drops unsent notifications if the history annotation is full.
                     if matches!(request, ReconcileRequest::PatchStatus { .. } | ReconcileRequest::PatchHistory { .. }) {
                         shared.notify(monitor, &reconcile.history_handle(), notified);
+                    }
+                    if let (ReconcileRequest::PatchHistory { .. }, Some(turn)) = (request, &mut *turn) {
+                        turn.on_write();
                     }
                     self.check(request, reconcile, engine.now, started);
                     let received = response.insert(shared.send(reconcile, request, &handover, engine).await);
@@ -142,6 +147,17 @@ impl CronJobs {
                 }
                 ReconcileProgress::Done => return shared.notify(monitor, &reconcile.history_handle(), notified),
             }
+        }
+    }
+
+    /// Postpones a history that may wait, unless the reconcile has a `turn` or gets one at once.
+    fn pace_first_history(&self, reconcile: &mut Reconcile<'_>, monitor: &Monitor<'_>, turn: &mut Option<Box<Turn>>) {
+        if turn.is_some() || !monitor.may_delay_history(&reconcile.history_handle()) {
+            return;
+        }
+        *turn = self.shared.monitor_io.first_histories.take_turn_or_sleep(&reconcile.base().key);
+        if turn.is_none() {
+            reconcile.postpone_history();
         }
     }
 
@@ -299,6 +315,7 @@ impl Reconciler for CronJobs {
 
     async fn step(&self, key: &ObjectKey, actor: &mut Actor, edit: Self::Mail, engine: &StepContext) -> Next {
         let shared = &*self.shared;
+        let mut turn = shared.monitor_io.first_histories.on_reconcile(key);
         // Checked before the CronJob is read from the cache, so that the result holds for that copy.
         let cache_is_current = self.failover.cache_is_current(shared);
         let Some(cronjob) = shared.cronjobs.get(key) else {
@@ -332,7 +349,7 @@ impl Reconciler for CronJobs {
             Reconcile::begin(shared.settings, context, cronjob.clone(), &shared.jobs, &mut actor.memory, engine.now);
         let mut monitor = Monitor::begin(shared, &mut actor.reported.monitor, reconcile.base());
         shared.apply(&cronjob, monitor.request_logs(&cronjob, engine.now));
-        self.drive(&mut reconcile, &mut monitor, &mut actor.reported.notified, engine).await;
+        self.drive(&mut reconcile, &mut monitor, &mut actor.reported.notified, &mut turn, engine).await;
         if reconcile.can_store_history() {
             shared.without_history.remove(key);
         } else if shared.options.history {

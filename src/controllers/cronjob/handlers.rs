@@ -118,6 +118,10 @@ impl WatchHandler {
             if !self.queue.is_standing_by() {
                 self.shared.request_namespace(&owner, &job);
             }
+            // That CronJob is healthy, so the cause of its old failure can wait for the first history.
+            if job.finish.is_some() && self.shared.monitor_io.first_histories.is_sleeping(&owner.key) {
+                return;
+            }
             self.queue.send(owner.key.clone(), Message::Changed(Wake::Listed));
         }
     }

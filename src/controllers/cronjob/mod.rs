@@ -33,7 +33,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use dashmap::DashSet;
 use futures::FutureExt;
-use futures::future::{BoxFuture, join3};
+use futures::future::{BoxFuture, join4};
 
 use self::actor::{CronJobs, Message};
 pub(super) use self::calls::Calls;
@@ -43,7 +43,7 @@ use self::finalizers::Finalizers;
 use self::handlers::WatchHandler;
 use self::jobs::Jobs;
 pub(super) use self::managed_by::ManagedBy;
-pub(super) use self::monitor_io::LogRate;
+pub(super) use self::monitor_io::{HistoryPace, LogRate};
 use self::monitor_io::{MonitorIo, Reads};
 use self::own_cronjobs::OwnCronJobs;
 use self::permissions::Permissions;
@@ -148,7 +148,8 @@ impl Controller for CronJobController {
             queue.supervisor().reconciler().failover.fetch_version(shared).await;
         };
         let enqueue = |key| queue.send(key, Message::Changed(Wake::Now));
-        join3(catch_up, coordination::lead(shared, enqueue), shared.reporter.late_runs.summarize()).map(drop).boxed()
+        let late_runs = shared.reporter.late_runs.summarize();
+        join4(catch_up, coordination::lead(shared, enqueue), late_runs, shared.monitor_io.lead()).map(drop).boxed()
     }
 
     fn end_term(&self) {

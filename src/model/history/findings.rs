@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::History;
 use crate::model::{
-    Announcement, Days, Diagnosis, FinishedRun, Incident, JobResult, KeepOutput, OutputLimits, RunRecord, SkippedRuns,
-    Stuck, Suspension, WallTime,
+    Announcement, Days, Diagnosis, FinishedRun, Incident, JobResult, KeepOutput, OutputLimits, RunKey, RunRecord,
+    SkippedRuns, Stuck, Suspension, WallTime,
 };
 
 /// The size limit of the annotation. The daily counts, and the extra output that `keep-output` stores, do not count.
@@ -20,6 +20,11 @@ impl History {
     /// Whether `run` is recorded as failed, with no more of a cause than the Job's own status gives.
     pub(crate) fn lacks_cause(&self, run: &FinishedRun) -> bool {
         self.finished().any(|old| old.is_same(run) && old.result == JobResult::Failed && !has_specific_cause(old))
+    }
+
+    /// Like [`Self::lacks_cause`], for the run with this key.
+    pub(crate) fn lacks_cause_of(&self, key: &RunKey) -> bool {
+        self.finished().any(|run| run.key().is_same(key) && self.lacks_cause(run))
     }
 
     /// Copies the cause of `run` into its existing entry.

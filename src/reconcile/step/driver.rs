@@ -272,6 +272,14 @@ impl<'a> Reconcile<'a> {
         HistoryHandle::new(&self.inputs, &mut self.drafts, &mut self.outputs)
     }
 
+    /// Leaves the history of a CronJob that this controller does not run to a later reconcile. Call it after
+    /// [`ReconcileProgress::Decided`].
+    pub(crate) fn postpone_history(&mut self) {
+        if self.remaining() == [PhaseName::WriteHistory] {
+            self.stop(Stop::Everything);
+        }
+    }
+
     pub(crate) fn set_time(&mut self, time: WallTime) {
         self.inputs.set_time(time);
     }

@@ -105,6 +105,12 @@ impl<'r, 'a> HistoryHandle<'r, 'a> {
         can_store_history(self.inputs, self.drafts.memory)
     }
 
+    /// Whether the reconcile is going to write the history, and none has been stored before.
+    pub(crate) fn needs_first_write(&self) -> bool {
+        let journal = &self.drafts.memory.runs.journal;
+        journal.needs_write() && !journal.is_stored() && self.can_be_stored() && !self.inputs.base.deleting
+    }
+
     /// The state of the reports, for changes that can wait for the next write.
     pub(crate) fn reports_lazily(&mut self) -> &mut ReportState {
         &mut self.drafts.memory.runs.journal.edit_lazily().reports

@@ -28,6 +28,7 @@ mod replicas;
 mod scale;
 mod server;
 mod silence;
+mod slow_list;
 mod stale;
 mod strangers;
 mod twice;

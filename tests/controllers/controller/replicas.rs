@@ -28,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tower::{Service, ServiceExt};
 
+use crate::controller::slow_list::slowed;
 use crate::controller::world::{World, jobs, metric_of};
 use crate::setup::default_setup;
 
@@ -59,12 +60,16 @@ struct Way {
     partitioned: Latest<bool>,
     /// How long each piece of a watch of one of [`LATE`] takes to arrive, one after the other.
     lags: [Latest<Duration>; 2],
+    slow_lists: SlowLists,
     shut: CancellationToken,
     tasks: TaskTracker,
     identity: String,
     /// `None` for the elections's own client.
     ledger: Option<Arc<Mutex<Vec<Write>>>>,
 }
+
+/// The resources whose streaming lists are slow, and how long each object takes.
+type SlowLists = (&'static [&'static str], Duration);
 
 type WayBody = StreamBody<BoxStream<'static, Result<Frame<Bytes>, Infallible>>>;
 
@@ -91,9 +96,12 @@ impl Way {
             return std::future::pending().await;
         }
         let late = LATE.iter().position(|late| request.uri().path().ends_with(late) && is_watch(&request));
+        let (slow_resources, delay) = self.slow_lists;
+        let is_slow = slow_resources.iter().any(|resource| is_streaming_list(&request, resource));
         let answer = self.inner.call(request).await;
         self.partitioned.wait_for(passes).await;
         let (head, body) = answer?.into_parts();
+        let body = if is_slow { slowed(body, delay) } else { body };
         let lag = late.map(|late| self.lags[late].clone());
         let frames = unfold((Box::pin(body), self.partitioned, lag), |(mut body, partitioned, lag)| async move {
             let frame = body.frame().await?;
@@ -134,6 +142,11 @@ impl Service<Request<Body>> for Way {
 
 fn is_watch(request: &Request<Body>) -> bool {
     request.uri().query().is_some_and(|query| query.contains("watch=true"))
+}
+
+fn is_streaming_list(request: &Request<Body>, resource: &str) -> bool {
+    let is_of_resource = request.uri().path().rsplit('/').next() == Some(resource);
+    is_of_resource && request.uri().query().is_some_and(|query| query.contains("sendInitialEvents=true"))
 }
 
 /// Identity in the Lease on the server.
@@ -196,6 +209,9 @@ impl Replica {
 pub(crate) struct Replicas {
     pub(crate) world: World,
     pub(crate) options: Options,
+    /// For the replicas that are started from now on.
+    pub(crate) slow_lists: SlowLists,
+    pub(crate) controllers: Vec<&'static Registration>,
     tasks: TaskTracker,
     ledger: Arc<Mutex<Vec<Write>>>,
     /// Uids of all Jobs that ever were, by name.
@@ -208,7 +224,17 @@ impl Replicas {
         let world = World::new(start);
         let (tasks, started) = (TaskTracker::new(), Arc::new(Mutex::new(BTreeMap::new())));
         tasks.spawn(follow_jobs(world.sandbox.clone(), started.clone()));
-        Self { world, options: Options::default(), tasks, ledger: Arc::default(), started, next: 0 }
+        let (slow_lists, controllers) = (SlowLists::default(), Registration::by_default());
+        Self {
+            world,
+            options: Options::default(),
+            slow_lists,
+            controllers,
+            tasks,
+            ledger: Arc::default(),
+            started,
+            next: 0,
+        }
     }
 
     /// Starts one more.
@@ -224,6 +250,7 @@ impl Replicas {
                 inner: self.world.sandbox.service(),
                 partitioned: partition.clone(),
                 lags: lags.clone(),
+                slow_lists: self.slow_lists,
                 shut: shut.clone(),
                 tasks: self.tasks.clone(),
                 identity: identity.clone(),
@@ -241,9 +268,8 @@ impl Replicas {
             timing: Timing::default(),
         });
         let (health, registry) = (setup.health.clone(), setup.registry.clone());
-        let controllers = Registration::by_default();
         let manager =
-            Manager::with_run_options(setup, self.options.clone(), self.world.run_options.clone(), &controllers);
+            Manager::with_run_options(setup, self.options.clone(), self.world.run_options.clone(), &self.controllers);
         let (leadership, stop) = (manager.leadership().unwrap(), CancellationToken::new());
         let task = self.tasks.spawn(manager.run(stop.clone()));
         Replica { identity, leadership, health, registry, partition, lags, shut, stop, task }

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use super::reads::Read;
 use crate::controllers::cronjob::shared::Shared;
 use crate::model::{JobObject, ObjectKey, Policy, WallTime};
+use crate::monitor::Sources;
 use crate::plan::CronJobObject;
 
 /// The shortest interval between two reads for the same Job.
@@ -52,11 +53,6 @@ impl Shared {
         }
         self.monitor_io.awaited_admissions.insert(cronjob.key.clone(), self.clock.mono() + READ_TIMEOUT);
         self.monitor_io.read(&cronjob.key, Read::Admissions(jobs));
-    }
-
-    /// Whether the notifications of `cronjob` are waiting for such a read.
-    pub(super) fn awaits_admissions(&self, cronjob: &ObjectKey) -> bool {
-        self.monitor_io.awaited_admissions.get(cronjob).is_some_and(|until| self.clock.mono() < *until)
     }
 
     /// Reads the PodGroup events of `jobs` and enqueues the CronJob. Does nothing if the request was already served.

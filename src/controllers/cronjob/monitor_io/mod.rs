@@ -5,6 +5,8 @@
 //! separate queue in `reads`.
 
 mod admission;
+mod first_histories;
+mod first_lists;
 mod holds;
 mod lapses;
 mod logs;
@@ -18,8 +20,13 @@ mod sources;
 use std::sync::{Arc, OnceLock};
 
 use dashmap::DashMap;
+use futures::future::join;
 use tokio::time::Instant;
 
+use self::first_histories::FirstHistories;
+pub(in crate::controllers) use self::first_histories::HistoryPace;
+pub(super) use self::first_histories::Turn;
+use self::first_lists::FirstListsWait;
 use self::lapses::KnownLapse;
 pub(in crate::controllers) use self::logs::LogRate;
 use self::namespaces::Namespaces;
@@ -40,6 +47,8 @@ use crate::util::lock::Mutex;
 /// The state that only reporting needs. No scheduling decision reads it.
 pub(super) struct MonitorIo {
     pub(super) pods: Pods,
+    first_lists: Arc<FirstListsWait>,
+    pub(super) first_histories: FirstHistories,
     held_alerts: Arc<HeldAlerts>,
     log_rate: LogRate,
     namespaces: Namespaces,
@@ -60,8 +69,12 @@ struct Queues {
 
 impl MonitorIo {
     pub(super) fn new(deps: &Deps, flavor: Flavor) -> Self {
+        let pods = Pods::new(&deps.caches, flavor, deps.queues.clone());
+        let first_lists = Arc::new(FirstListsWait::new(pods.clone(), deps.clock.clone()));
         Self {
-            pods: Pods::new(&deps.caches, flavor, deps.queues.clone()),
+            pods,
+            first_histories: FirstHistories::new(deps.history_pace.clone(), first_lists.clone()),
+            first_lists,
             held_alerts: deps.held_alerts.clone(),
             log_rate: deps.log_rate.clone(),
             namespaces: Namespaces::new(),
@@ -80,9 +93,17 @@ impl MonitorIo {
         self.queues.get_or_init(|| Queues { enqueue_cronjob: Box::new(enqueue_cronjob), reads });
     }
 
+    /// Enqueues the CronJobs that wait for the first lists, or to write their first history. Never returns.
+    pub(super) async fn lead(&self) {
+        let enqueue = |cronjob: &ObjectKey| self.enqueue(cronjob);
+        join(self.first_lists.run(enqueue), self.first_histories.run(enqueue)).await;
+    }
+
     /// The queued reads are dropped with the term, so nothing may wait for them any longer.
     pub(super) fn end_term(&self) {
         self.awaited_admissions.clear();
+        self.first_lists.end_term();
+        self.first_histories.end_term();
         self.held_alerts.end_term();
     }
 
@@ -134,6 +155,7 @@ impl Shared {
         let mut summary = monitor.summary(handle);
         self.track_summary(handle, &summary);
         let cronjob = handle.stored();
+        self.monitor_io.first_lists.enqueue_after(&cronjob.key, summary.enqueue_after);
         if !handle.is_followed() || !self.options.metrics.selects(cronjob.metrics) {
             self.reporter.set_health(&cronjob.key, None);
         } else if let Some(gauges) = summary.gauges.take() {

@@ -4,12 +4,12 @@
 //! A Job can have thousands of Pods, so the handler of a watch event never iterates over the other Pods of the Job.
 
 use std::sync::{Arc, MutexGuard};
-use std::time::Duration;
 
 use chrono::TimeDelta;
 
+use super::first_lists::SHORT_WAIT;
 use crate::api::ResourceKind;
-use crate::cache::{Cache, CacheView, CachedPod, Caches};
+use crate::cache::{Cache, CacheView, CachedPod, Caches, FirstList};
 use crate::clock::Clock;
 use crate::cluster::Change;
 use crate::diagnosis::{FormerPods, PodAttempt, PodStage, StoredEvent};
@@ -20,8 +20,6 @@ use crate::util::lock::Mutex;
 use crate::util::lru::Lru;
 
 const REMEMBERED_JOBS: usize = 8192;
-/// How long notifications wait for the first lists of Pods and events.
-const FIRST_LISTS: Duration = Duration::from_secs(15);
 /// A Pod that takes longer than this from its creation to its start counts as late.
 const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
 
@@ -58,14 +56,14 @@ impl Pods {
         self.events.demand();
     }
 
-    /// Whether a first list is still in progress, and may soon reveal a cause.
-    pub(super) fn are_expected(&self) -> bool {
-        self.current.cache.expected_until(FIRST_LISTS).or(self.events.expected_until(FIRST_LISTS)).is_some()
+    /// The first lists that are not complete yet.
+    pub(super) fn first_lists(&self) -> impl Iterator<Item = FirstList> {
+        [self.current.cache.first_list(), self.events.first_list()].into_iter().flatten()
     }
 
     /// Whether the controller has, or may turn out to have, the permission to list events.
     pub(super) fn may_list_events(&self) -> bool {
-        self.events.has_synced() || self.events.expected_until(FIRST_LISTS).is_some()
+        self.events.has_synced() || self.events.expected_until(SHORT_WAIT).is_some()
     }
 
     /// Collects the Pods and events of `jobs`, and the events of their `cronjob`.

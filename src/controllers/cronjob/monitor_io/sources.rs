@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::controllers::cronjob::shared::Shared;
 use crate::diagnosis::{FailedContainer, JobFindings};
 use crate::model::{Job, JobObject, KeepOutput, NotificationRoute, ObjectKey, OutputLimits, Uid, WallTime};
-use crate::monitor::{Sources, Watch};
+use crate::monitor::{FirstLists, Sources, Watch};
 use crate::plan::{Calendar, CronJobObject};
 use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence};
 
@@ -79,9 +79,14 @@ impl Sources for Shared {
         self.options.read_logs
     }
 
-    fn awaits_evidence(&self, cronjob: &CronJobObject) -> bool {
+    fn first_lists(&self, cronjob: &CronJobObject) -> FirstLists {
+        let stage = self.monitor_io.first_lists.stage();
         let may_need_cause = || self.jobs.store.children(&cronjob.uid).iter().any(|job| !job.succeeded);
-        self.awaits_admissions(&cronjob.key) || self.monitor_io.pods.are_expected() && may_need_cause()
+        if stage != FirstLists::Over && may_need_cause() { stage } else { FirstLists::Over }
+    }
+
+    fn awaits_admissions(&self, cronjob: &ObjectKey) -> bool {
+        self.monitor_io.awaited_admissions.get(cronjob).is_some_and(|until| self.clock.mono() < *until)
     }
 
     fn mask_again(&self, output: &str) -> Option<String> {

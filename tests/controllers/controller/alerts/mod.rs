@@ -8,6 +8,8 @@ mod delivery;
 mod evidence;
 mod false_green;
 mod false_red;
+mod first_histories;
+mod first_lists;
 mod floods;
 mod harmless;
 mod held;
