@@ -25,10 +25,12 @@ pub(crate) enum Scenario {
     Completion,
     /// Our CPU for the Pods of one Job that another controller runs, by their number.
     WideJob,
+    /// The first alerts and histories of an observing install, on a real API server with many old Jobs and Pods.
+    OldCluster,
 }
 
 /// The scenarios that start a whole control plane.
-const ON_CONTROL_PLANE: [&str; 3] = ["sustained", "burst", "completion"];
+const ON_CONTROL_PLANE: [&str; 4] = ["sustained", "burst", "completion", "old-cluster"];
 
 /// Which API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -47,7 +49,7 @@ pub(crate) struct Args {
     #[arg(value_enum, default_value_t = Scenario::Herd)]
     pub(crate) scenario: Scenario,
 
-    /// CronJobs. Default: 5000 in `herd`, 100000 in `memory`, 8000 in `burst`.
+    /// CronJobs. Default: 5000 in `herd` and `old-cluster`, 100000 in `memory`, 8000 in `burst`.
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub(crate) cronjobs: Option<usize>,
 
@@ -125,9 +127,9 @@ pub(crate) struct Args {
 
 /// Options that only some scenarios heed, and which do.
 const HEEDED: [(&str, &[Scenario]); 21] = {
-    use Scenario::{Burst, Completion, Herd, Memory, Sustained, WideJob};
+    use Scenario::{Burst, Completion, Herd, Memory, OldCluster, Sustained, WideJob};
     [
-        ("cronjobs", &[Burst, Herd, Memory]),
+        ("cronjobs", &[Burst, Herd, Memory, OldCluster]),
         ("namespaces", &[Sustained, Burst, Herd, Memory]),
         ("history", &[Herd, Memory]),
         ("against", &[Herd, Burst]),
@@ -176,7 +178,7 @@ impl Args {
 
     pub(crate) fn cronjobs(&self) -> usize {
         self.cronjobs.unwrap_or(match self.scenario {
-            Scenario::Herd => 5_000,
+            Scenario::Herd | Scenario::OldCluster => 5_000,
             Scenario::Memory => 100_000,
             Scenario::Burst => 8_000,
             Scenario::WideJob => 1,

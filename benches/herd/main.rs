@@ -1,13 +1,13 @@
 //! The load benchmark: the release binary against a server in another process, watched from outside.
 //! `docs/development/benchmarks.md` says what the numbers mean.
 //!
-//! [`args`] selects a scenario: [`herd`], [`memory`], [`wide_job`] or one of [`sustained`]. It starts a [`server`], fills it
+//! [`args`] selects a scenario: [`herd`], [`memory`], [`old_cluster`], [`wide_job`] or one of [`sustained`]. It starts a [`server`], fills it
 //! with a [`world`], starts a [`subject`] and watches with an [`observer`]. [`report`]
 //! prints the resulting [`figures`], and [`plot`] draws them.
 //!
 //! Invariants
 //! - Nothing is measured inside the subject: Jobs are seen on a watch of our own, writes are counted by the server, CPU and
-//!   memory by the kernel. Only the waits by stage, which explain a burst, are its own metrics.
+//!   memory by the kernel. Only the waits by stage, which explain a burst, and the count of reconciles are its own metrics.
 //! - All subjects of a run get servers that were started afresh and filled alike, in turns.
 //! - Whatever is started ends with this process, also when it is killed.
 
@@ -20,6 +20,7 @@ mod gate;
 mod herd;
 mod memory;
 mod observer;
+mod old_cluster;
 pub(crate) mod plot;
 mod process;
 mod progress;
@@ -30,6 +31,7 @@ pub(crate) mod sustained;
 pub(crate) mod target;
 mod template;
 mod watch;
+mod webhook;
 mod wide_job;
 mod world;
 
@@ -80,6 +82,7 @@ pub(crate) fn measure(args: &Args) -> anyhow::Result<Report> {
             Scenario::Burst => sustained::burst::run(args).await,
             Scenario::Completion => sustained::completion::run(args).await,
             Scenario::WideJob => wide_job::run(args).await,
+            Scenario::OldCluster => old_cluster::run(args).await,
             Scenario::Memory => memory::run(args).await,
         }
     })

@@ -73,6 +73,16 @@ impl Observer {
         Self::counting(client, JOBS, WHOLE, is_new).await
     }
 
+    /// Watches CronJobs that are written after now and have a history, each once.
+    pub(crate) async fn of_histories(client: &Client) -> anyhow::Result<Self> {
+        let mut stored = BTreeSet::new();
+        let is_new = move |line: &[u8]| {
+            let Ok(Frame { object: Object { metadata } }) = serde_json::from_slice(line) else { return false };
+            metadata.annotations.contains_key("cronjob-controller.dev/history") && stored.insert(metadata.name)
+        };
+        Self::counting(client, "/apis/batch/v1/cronjobs", METADATA, is_new).await
+    }
+
     async fn counting(
         client: &Client,
         path: &str,

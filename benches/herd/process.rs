@@ -22,6 +22,8 @@ pub(crate) struct Usage {
     pub(crate) resident_mib: f64,
     /// Resident at most so far.
     pub(crate) peak_mib: f64,
+    /// Resident now, without the mapped files such as the binary.
+    pub(crate) own_mib: f64,
 }
 
 /// A process of ours with a folder of its own.
@@ -117,6 +119,7 @@ pub(crate) fn usage(pids: &[u32]) -> anyhow::Result<Usage> {
         let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
         sum.cpu_s += cpu_s(*pid)?;
         sum.resident_mib += mib(&status, "VmRSS:").unwrap_or_default();
+        sum.own_mib += mib(&status, "RssAnon:").unwrap_or_default();
         sum.peak_mib += mib(&status, "VmHWM:").unwrap_or_default();
     }
     Ok(sum)

@@ -49,6 +49,14 @@ fn the_cpu_for_a_wide_job_is_compared_with_that_for_a_narrow_one() {
     }
 }
 
+#[test]
+#[ignore = "needs a control plane"]
+fn every_first_alert_on_an_old_cluster_has_its_cause() {
+    let report = measure(&["old-cluster", "--cronjobs=50"]);
+    let figure = |row: &str| report["tables"]["the first minutes"][row]["50 CronJobs"].as_f64().unwrap();
+    assert_eq!(["Jobs", "failing or stuck", "wrong first alerts"].map(figure), [190.0, 2.0, 0.0], "{report:#}");
+}
+
 /// A record of 100 runs a minute, from the runs started and the Jobs stored in each minute.
 fn sustained(minutes: &[(usize, usize)]) -> bench::sustained::record::Record {
     use bench::sustained::record::{Minute, Record};

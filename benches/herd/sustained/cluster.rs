@@ -106,7 +106,7 @@ impl Cluster {
         let flags: Vec<String> = serde_json::from_value(flags).context("the Deployment has no args")?;
         let kubeconfig = self.plane.service_account_kubeconfig("account", SYSTEM, ACCOUNT);
         let configuration = self.plane.path("configuration.json");
-        std::fs::write(&configuration, self.receiver.configuration(&self.plane.path("url"))?.to_string())?;
+        std::fs::write(&configuration, self.receiver.webhook.configuration(&self.plane.path("url"))?.to_string())?;
         for replica in 0..args.replicas {
             let [probes, metrics] = free_ports();
             self.leader_metrics_port.get_or_insert(metrics);

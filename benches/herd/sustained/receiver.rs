@@ -1,46 +1,37 @@
 //! A receiver of CloudEvents that counts the notifications of our controller. Only one CronJob of a benchmark fails, so
 //! each notification about another is an alarm, or the end of one.
 
-use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use axum::Router;
-use axum::routing::post;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::model::WallTime;
 use dashmap::DashSet;
-use serde_json::{Value, json};
-use tokio::net::TcpListener;
-use tokio_util::sync::{CancellationToken, DropGuard};
-use tokio_util::task::TaskTracker;
+use serde_json::Value;
 
+use super::super::webhook::Webhook;
 use super::ledger::FAILING;
 
 /// How many notifications of each count are printed.
 const PRINTED: usize = 3;
 
 pub(super) struct Receiver {
-    url: String,
+    pub(super) webhook: Webhook,
     received: Arc<AtomicUsize>,
     failure_at: Arc<OnceLock<WallTime>>,
     /// The CronJobs that any alarm has named.
     named: Arc<DashSet<String>>,
-    _stop: DropGuard,
 }
 
 impl Receiver {
     pub(super) async fn start() -> anyhow::Result<Self> {
-        let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let url = format!("http://{}/", listener.local_addr()?);
         let received = Arc::new(AtomicUsize::new(0));
         let counter = received.clone();
         let failure_at = Arc::new(OnceLock::new());
         let first_failure = failure_at.clone();
         let named = Arc::new(DashSet::new());
         let names = named.clone();
-        let count = async move |event: String| {
-            let event: Value = serde_json::from_str(&event).unwrap_or_default();
+        let count = move |event: Value| {
             if is_expected_failure(&event) {
                 first_failure.get_or_init(|| Clock::system().wall());
                 return;
@@ -53,20 +44,7 @@ impl Receiver {
                 eprintln!("alarm: {event}");
             }
         };
-        let stop = CancellationToken::new();
-        let server = axum::serve(listener, Router::new().route("/", post(count))).into_future();
-        TaskTracker::new().spawn(stop.clone().run_until_cancelled_owned(server));
-        Ok(Self { url, received, failure_at, named, _stop: stop.drop_guard() })
-    }
-
-    /// The controller's configuration, with this as the default receiver. The URL is written to `url_file`.
-    pub(super) fn configuration(&self, url_file: &Path) -> anyhow::Result<Value> {
-        std::fs::write(url_file, &self.url)?;
-        let receiver = json!({"name": "benchmark", "type": "cloudevents", "urlFile": url_file, "default": true});
-        Ok(json!({
-            "apiVersion": "cronjob-controller.config/v1alpha1", "kind": "ControllerConfiguration",
-            "notifications": {"receivers": [receiver]},
-        }))
+        Ok(Self { webhook: Webhook::start(count).await?, received, failure_at, named })
     }
 
     pub(super) fn failure_received_at(&self) -> Option<WallTime> {
