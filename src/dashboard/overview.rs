@@ -90,6 +90,9 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
         return frame.message(StatusCode::OK, "No CronJobs", &text);
     }
 
+    for failure in &evidence.failures {
+        frame.notices.push(Notice { title: "Causes may be missing.".to_owned(), text: failure.clone(), error: None });
+    }
     let patterns = app.cache.patterns().clone();
     if has_token && let Some(text) = patterns.warning.filter(|_| all.iter().any(|row| row.summary.problem.is_some())) {
         frame.notices.push(Notice { title: "Masking:".to_owned(), text, error: None });

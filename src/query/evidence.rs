@@ -1,12 +1,12 @@
 //! [`Evidence`]: the Pods, events and logs that explain a CronJob's runs, and the requests that read them. They only
 //! add detail, so every query also works if they cannot be read.
 
+mod many;
+
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
-use futures::{StreamExt, stream};
 use k8s_openapi::api::core::v1 as core;
 use kube::api::ListParams;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -23,14 +23,20 @@ use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Policy, Uid,
 const MOST_JOBS: usize = 20;
 /// How many Jobs one label selector names.
 pub(super) const JOBS_PER_LIST: usize = 100;
-/// For many CronJobs: how many lists of Pods are requested in total, and how many at a time.
-const MOST_LISTS: usize = 200;
+/// For many CronJobs: how many lists of Pods are requested at a time.
 pub(super) const CONCURRENT_LISTS: usize = 8;
 /// Most Pods are ready within this time. Younger Jobs are not examined, so that few Pods are read during a burst.
 const READY_WITHIN: TimeDelta = TimeDelta::seconds(10);
 const WARNINGS: &str = "type=Warning";
 /// Selects the events that say why a Volcano queue does not admit a Job.
 const ADMISSIONS: &str = "involvedObject.kind=PodGroup,type=Normal";
+
+/// A list that has failed.
+struct FailedList {
+    /// `Pods` or `Events`.
+    what: &'static str,
+    failure: ApiFailure,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Evidence {
@@ -87,38 +93,6 @@ impl Evidence {
         evidence
     }
 
-    /// Reads only the Pods and events that could change the summaries of `snapshots`.
-    pub(crate) async fn read_many(client: &Client, snapshots: &[CronJobSnapshot], as_of: AsOf) -> Self {
-        let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
-        for snapshot in snapshots.iter().filter(|snapshot| snapshot.needs_evidence(as_of)) {
-            let jobs = by_namespace.entry((snapshot.cronjob.flavor, &*snapshot.cronjob.key.namespace)).or_default();
-            jobs.extend(snapshot.unexplained_jobs(as_of.now));
-        }
-        let mut lists = Vec::new();
-        for ((flavor, namespace), jobs) in &by_namespace {
-            let list =
-                |jobs, events: Vec<String>| async move { Self::list(client, *flavor, namespace, jobs, &events).await };
-            let mut events = vec![WARNINGS.to_owned()];
-            if jobs.iter().any(|job| job.is_queued()) {
-                events.push(ADMISSIONS.to_owned());
-            }
-            let mut batches = jobs.chunks(JOBS_PER_LIST);
-            lists.push(list(batches.next().unwrap_or_default(), events));
-            lists.extend(batches.map(|batch| list(batch, Vec::new())));
-        }
-        let mut evidence = Self::default();
-        evidence.add_queues(snapshots);
-        if lists.len() > MOST_LISTS {
-            lists.truncate(MOST_LISTS);
-            evidence.failures.push("Some Pods and events were not read, because too many runs need them".to_owned());
-        }
-        let mut parts = stream::iter(lists).buffered(CONCURRENT_LISTS);
-        while let Some(part) = parts.next().await {
-            evidence.absorb(part);
-        }
-        evidence
-    }
-
     /// Notes how far the other controllers have got with the Jobs of `snapshots`.
     pub(crate) fn add_queues(&self, snapshots: &[CronJobSnapshot]) {
         for snapshot in snapshots {
@@ -146,15 +120,35 @@ impl Evidence {
         }
     }
 
-    /// Lists the Pods of `jobs`, and the events that match each field selector in `events`.
+    /// Like [`Self::try_list`], with a message for each list that has failed.
     async fn list(client: &Client, flavor: Flavor, namespace: &str, jobs: &[&JobObject], events: &[String]) -> Self {
+        let (mut evidence, failed) = Self::try_list(client, flavor, namespace, jobs, events).await;
+        for FailedList { what, failure } in failed {
+            evidence.failures.push(format!("{what} could not be read: {failure}"));
+        }
+        evidence
+    }
+
+    /// Lists the Pods of `jobs`, and the events that match each field selector in `events`.
+    async fn try_list(
+        client: &Client,
+        flavor: Flavor,
+        namespace: &str,
+        jobs: &[&JobObject],
+        events: &[String],
+    ) -> (Self, Vec<FailedList>) {
         let (events, pods) =
             futures::join!(read_events(client, namespace, events), Self::of_pods(client, flavor, jobs));
-        let failures = [("Events", events.as_ref().err()), ("Pods", pods.as_ref().err())].into_iter();
-        let failures = failures.filter_map(|(what, failure)| Some(format!("{what} could not be read: {}", failure?)));
-        let mut evidence = Self { failures: failures.collect(), ..pods.unwrap_or_default() };
-        evidence.add_events(events.unwrap_or_default());
-        evidence
+        let (mut evidence, mut failed) = (Self::default(), Vec::new());
+        match events {
+            Ok(events) => evidence.add_events(events),
+            Err(failure) => failed.push(FailedList { what: "Events", failure }),
+        }
+        match pods {
+            Ok(pods) => evidence.absorb(pods),
+            Err(failure) => failed.push(FailedList { what: "Pods", failure }),
+        }
+        (evidence, failed)
     }
 
     /// Lists the Pods of `jobs`, which must share a namespace.

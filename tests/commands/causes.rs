@@ -1,5 +1,7 @@
 //! `list`, `trigger --failed` and the dashboard show the same causes, on a cluster without the controller.
 
+mod gaps;
+
 use std::time::Duration;
 
 use chrono::TimeDelta;

@@ -32,6 +32,14 @@ struct Candidate {
     run: Unrepaired,
 }
 
+/// What one read of the selected CronJobs has found.
+struct Found {
+    /// The CronJobs that have an unrepaired run.
+    candidates: Vec<Candidate>,
+    others: Vec<CronJobSnapshot>,
+    evidence: Evidence,
+}
+
 impl Choice {
     /// Lists the CronJobs to run, and returns them once the user has agreed.
     pub(super) async fn confirmed(&self, session: &mut Session, yes: bool) -> anyhow::Result<Vec<CronJobSnapshot>> {
@@ -53,7 +61,7 @@ impl Choice {
         let identity = |it: &Candidate| (it.snapshot.cronjob.uid.clone(), self.like.is_some().then_some(it.run.at));
         // A name that was missing before the question has been reported already.
         let names = Selection::EarlierNames(agreed.iter().map(|it| it.snapshot.cronjob.reference()).collect());
-        let (mut current, _) = self.read(session, if self.has_names() { &names } else { &self.selection }).await?;
+        let mut current = self.read(session, if self.has_names() { &names } else { &self.selection }).await?.candidates;
         let agreed = BTreeSet::from_iter(agreed.iter().map(identity));
         current.retain(|candidate| candidate.run.hindrance.is_none() && agreed.contains(&identity(candidate)));
         if current.len() < agreed.len() {
@@ -66,12 +74,7 @@ impl Choice {
         matches!(self.selection, Selection::EarlierNames(_))
     }
 
-    /// The CronJobs of `selection` that have an unrepaired run, and those that have none.
-    async fn read(
-        &self,
-        session: &Session,
-        selection: &Selection,
-    ) -> anyhow::Result<(Vec<Candidate>, Vec<CronJobSnapshot>)> {
+    async fn read(&self, session: &Session, selection: &Selection) -> anyhow::Result<Found> {
         let (snapshots, as_of) = (session.snapshots(selection).await?, session.as_of);
         let evidence = Evidence::read_many(&session.client, &snapshots, as_of).await;
         let (mut candidates, mut others) = (Vec::new(), Vec::new());
@@ -82,12 +85,12 @@ impl Choice {
                 _ => others.push(snapshot),
             }
         }
-        Ok((candidates, others))
+        Ok(Found { candidates, others, evidence })
     }
 
     /// Prints a line for each CronJob that is left out and for each that is chosen, and returns the latter.
     async fn list(&self, session: &Session) -> anyhow::Result<Vec<Candidate>> {
-        let (mut candidates, others) = self.read(session, &self.selection).await?;
+        let Found { mut candidates, others, evidence } = self.read(session, &self.selection).await?;
         if self.has_names() {
             others.iter().for_each(|snapshot| leave_out(session, snapshot, "it has no failed or missed run to repeat"));
         }
@@ -127,6 +130,7 @@ impl Choice {
         if grouped.iter().any(|(_, group)| group.is_some_and(|group| group.size < grouped.len())) {
             terminal::note("To run only one group, add --like NAMESPACE/NAME with one of its CronJobs.");
         }
+        session.warn_of_gaps(&evidence);
         Ok(grouped.into_iter().map(|(candidate, _)| candidate).collect())
     }
 

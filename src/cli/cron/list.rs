@@ -153,6 +153,7 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
         }
     }
     note_uncertain_forecasts(&snapshots);
+    session.warn_of_gaps(&evidence);
     session.report.finish()
 }
 

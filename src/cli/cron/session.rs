@@ -9,7 +9,7 @@ use crate::cli::terminal::Terminal;
 use crate::cli::values::parse_zone;
 use crate::client::{Client, CommandReporter, CommandScope, Selection};
 use crate::clock::Clock;
-use crate::query::{self, AsOf, CronJobSnapshot, SharedSettings, text};
+use crate::query::{self, AsOf, CronJobSnapshot, Evidence, SharedSettings, text};
 use crate::schedule::Zone;
 
 #[derive(Debug, Args)]
@@ -72,6 +72,13 @@ impl Session {
             self.report.warning(text::NO_LEASE.to_owned());
         }
         Ok(())
+    }
+
+    /// Warns of the Pods and events that `evidence` lacks. Call it after a long list, so that it stays on the screen.
+    pub(super) fn warn_of_gaps(&self, evidence: &Evidence) {
+        for failure in &evidence.failures {
+            self.report.warning(format!("causes may be missing: {failure}"));
+        }
     }
 
     /// The controller's link templates and masking patterns. If they cannot be read, that causes only a warning.

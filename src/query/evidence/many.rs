@@ -1,0 +1,106 @@
+//! Reads the [`Evidence`] for a list of CronJobs, with a bounded number of requests. What stays unread gets one message
+//! for each reason, however many namespaces it affects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::{StreamExt, stream};
+
+use super::{ADMISSIONS, CONCURRENT_LISTS, Evidence, FailedList, JOBS_PER_LIST, WARNINGS};
+use crate::client::Client;
+use crate::model::{ApiFailure, Flavor, JobObject};
+use crate::query::{AsOf, CronJobSnapshot};
+
+/// How many batches are read. Most namespaces need one.
+const MOST_BATCHES: usize = 200;
+
+/// The Pods of some Jobs of one namespace. The first batch of a namespace also has its events.
+struct Batch<'a> {
+    flavor: Flavor,
+    namespace: &'a str,
+    jobs: Vec<&'a JobObject>,
+    /// The field selector of each list of events.
+    events: Vec<String>,
+}
+
+/// The batches that could change the summaries of `snapshots`.
+fn batches(snapshots: &[CronJobSnapshot], as_of: AsOf) -> Vec<Batch<'_>> {
+    let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
+    for snapshot in snapshots.iter().filter(|snapshot| snapshot.needs_evidence(as_of)) {
+        let jobs = by_namespace.entry((snapshot.cronjob.flavor, &*snapshot.cronjob.key.namespace)).or_default();
+        jobs.extend(snapshot.unexplained_jobs(as_of.now));
+    }
+    let mut batches = Vec::new();
+    for ((flavor, namespace), jobs) in by_namespace {
+        let mut events = vec![WARNINGS.to_owned()];
+        if jobs.iter().any(|job| job.is_queued()) {
+            events.push(ADMISSIONS.to_owned());
+        }
+        let mut chunks = jobs.chunks(JOBS_PER_LIST).map(<[_]>::to_vec);
+        batches.push(Batch { flavor, namespace, jobs: chunks.next().unwrap_or_default(), events });
+        batches.extend(chunks.map(|jobs| Batch { flavor, namespace, jobs, events: Vec::new() }));
+    }
+    batches
+}
+
+impl Evidence {
+    /// Reads only the Pods and events that could change the summaries of `snapshots`.
+    pub(crate) async fn read_many(client: &Client, snapshots: &[CronJobSnapshot], as_of: AsOf) -> Self {
+        let mut batches = batches(snapshots, as_of);
+        let skipped = batches.split_off(batches.len().min(MOST_BATCHES));
+        let mut gaps = Gaps { skipped: skipped.iter().map(|batch| batch.namespace).collect(), failed: BTreeMap::new() };
+        let mut reads = Vec::new();
+        for Batch { flavor, namespace, jobs, events } in &batches {
+            reads.push(async move { (*namespace, Self::try_list(client, *flavor, namespace, jobs, events).await) });
+        }
+
+        let mut evidence = Self::default();
+        evidence.add_queues(snapshots);
+        let mut parts = stream::iter(reads).buffered(CONCURRENT_LISTS);
+        while let Some((namespace, (part, failed))) = parts.next().await {
+            evidence.absorb(part);
+            for list in failed {
+                gaps.on_failure(namespace, list);
+            }
+        }
+        let namespaces = BTreeSet::from_iter(snapshots.iter().map(|snapshot| &snapshot.cronjob.key.namespace));
+        evidence.failures = gaps.messages(namespaces.len());
+        evidence
+    }
+}
+
+/// What was not read.
+struct Gaps<'a> {
+    /// The namespaces of the batches beyond [`MOST_BATCHES`].
+    skipped: BTreeSet<&'a str>,
+    /// For Pods and for events: the first failure, and the namespaces in which a list has failed.
+    failed: BTreeMap<&'static str, (ApiFailure, BTreeSet<&'a str>)>,
+}
+
+impl<'a> Gaps<'a> {
+    fn on_failure(&mut self, namespace: &'a str, FailedList { what, failure }: FailedList) {
+        let (_, namespaces) = self.failed.entry(what).or_insert((failure, BTreeSet::new()));
+        namespaces.insert(namespace);
+    }
+
+    /// The messages for a list of CronJobs from this many namespaces.
+    fn messages(&self, listed_namespaces: usize) -> Vec<String> {
+        let advice = if listed_namespaces > 1 { " Use -n to choose fewer namespaces." } else { "" };
+        let mut messages = Vec::new();
+        if !self.skipped.is_empty() {
+            let place = describe(&self.skipped);
+            messages
+                .push(format!("Pods and events were not read in {place}, because too many runs need them.{advice}"));
+        }
+        for (what, (failure, namespaces)) in &self.failed {
+            messages.push(format!("{what} could not be read in {} ({failure}).{advice}", describe(namespaces)));
+        }
+        messages
+    }
+}
+
+fn describe(namespaces: &BTreeSet<&str>) -> String {
+    match namespaces.first() {
+        Some(only) if namespaces.len() == 1 => format!("namespace {only}"),
+        _ => format!("{} namespaces", namespaces.len()),
+    }
+}
