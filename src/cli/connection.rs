@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
@@ -13,8 +14,9 @@ use http::Uri;
 use kube::config::Kubeconfig;
 
 use super::program;
+use super::terminal::Terminal;
 use super::values::{parse_duration, parse_key};
-use crate::client::{Client, CommandScope, DryRun, Invocation, RequestIdentity, Selection};
+use crate::client::{Client, CommandScope, DryRun, Invocation, Progress, RequestIdentity, Selection};
 use crate::cluster::{ConfigSource, PluginStderr, Protocol, Timing, connect};
 use crate::mask::Mask;
 use crate::model::{Flavor, ObjectKey};
@@ -188,20 +190,28 @@ impl Connection {
     }
 
     /// Connects to the cluster, and returns the client and the scope that the flags select. Without `write`, the client
-    /// is in client-side dry run mode and changes nothing.
-    pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<(Client, CommandScope)> {
-        self.connect_with(write, PluginStderr::Shown).await
+    /// is in client-side dry run mode and changes nothing. Its progress shows on `terminal`.
+    pub(super) async fn connect(
+        self,
+        write: Option<&WriteArgs>,
+        terminal: &Terminal,
+    ) -> anyhow::Result<(Client, CommandScope)> {
+        // A credential that expires during the command may need a login.
+        let progress = terminal.progress.clone();
+        let plugin_stderr = PluginStderr::Shown { lend_terminal: Arc::new(move || Box::new(progress.hide())) };
+        self.connect_with(write, plugin_stderr, terminal.progress.clone()).await
     }
 
     /// Like [`Self::connect`] without `write`, where no user waits for a login prompt.
     pub(super) async fn connect_unattended(self) -> anyhow::Result<(Client, CommandScope)> {
-        self.connect_with(None, PluginStderr::ShownIfInteractive).await
+        self.connect_with(None, PluginStderr::ShownIfInteractive, Progress::default()).await
     }
 
     async fn connect_with(
         self,
         write: Option<&WriteArgs>,
         plugin_stderr: PluginStderr,
+        progress: Progress,
     ) -> anyhow::Result<(Client, CommandScope)> {
         let invocation =
             Invocation { program: program::name(), flags: self.kubectl_flags(), helm_flags: self.helm_flags() };
@@ -223,6 +233,7 @@ impl Connection {
             host: clients.host,
             invocation,
             mask: Mask::default(),
+            progress,
             timeout: match self.request_timeout {
                 Some(Duration::ZERO) => Duration::MAX,
                 timeout => timeout.unwrap_or(DEFAULT_TIMEOUT),

@@ -5,7 +5,7 @@ use clap::builder::NonEmptyStringValueParser;
 
 use super::connection::{Connection, LeaseArg};
 use super::process::{random_seed, stop_on_signals};
-use super::terminal;
+use super::terminal::{self, Terminal};
 use super::values::parse_zone;
 use crate::clock::Clock;
 use crate::dashboard::{Dashboard, DashboardOptions};
@@ -34,7 +34,7 @@ pub(super) struct DashboardArgs {
 
 pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
     let cluster = args.connection.cluster_name()?;
-    let (client, scope) = args.connection.connect(None).await?;
+    let (client, scope) = args.connection.connect(None, &Terminal::default()).await?;
     let clock = Clock::system();
     let now = clock.wall();
     let options = DashboardOptions {

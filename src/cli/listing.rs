@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::terminal::Terminal;
-use crate::client::{Client, CommandScope, DryRun, FIELD_MANAGER, Invocation, RequestIdentity, Selection};
+use crate::client::{Client, CommandScope, DryRun, FIELD_MANAGER, Invocation, Progress, RequestIdentity, Selection};
 use crate::mask::Mask;
 use crate::model::WallTime;
 use crate::query::{AsOf, Evidence, read_snapshots};
@@ -40,6 +40,7 @@ impl Listing {
             field_manager: FIELD_MANAGER.to_owned(),
             identity: RequestIdentity::Own,
             mask: Mask::default(),
+            progress: Progress::default(),
         };
         let (scope, as_of) = (CommandScope { api: None, namespaces: vec![None] }, AsOf { now, local: Zone::UTC });
         let snapshots = read_snapshots(&client, &scope, &Selection::All, &Terminal::default()).await?;

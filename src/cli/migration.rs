@@ -106,8 +106,12 @@ pub(super) enum Output {
 
 impl Cluster {
     /// Without `change`, the client sends no patches.
-    async fn connect(self, change: Option<&Change>) -> anyhow::Result<(Client, CommandScope, Installation)> {
-        let (client, scope) = self.connection.connect(change.map(|change| &change.write)).await?;
+    async fn connect(
+        self,
+        change: Option<&Change>,
+        terminal: &Terminal,
+    ) -> anyhow::Result<(Client, CommandScope, Installation)> {
+        let (client, scope) = self.connection.connect(change.map(|change| &change.write), terminal).await?;
         let (lease, job_controller) = (self.lease, self.job_controller_name);
         // For an installation that is limited to some namespaces, the chart names the Lease `NAME.NAMESPACE`, but the
         // service account only `NAME`.
@@ -119,9 +123,13 @@ impl Cluster {
     }
 
     /// Like [`Self::connect`], and looks up the installation's Pods and their service account.
-    async fn inspect(self, change: Option<&Change>) -> anyhow::Result<(Client, CommandScope, Installation)> {
+    async fn inspect(
+        self,
+        change: Option<&Change>,
+        terminal: &Terminal,
+    ) -> anyhow::Result<(Client, CommandScope, Installation)> {
         let is_account_given = self.service_account.is_some();
-        let (client, scope, mut installation) = self.connect(change).await?;
+        let (client, scope, mut installation) = self.connect(change, terminal).await?;
         installation.workload = Workload::find(&client, &installation).await;
         if !is_account_given && let Some(name) = installation.workload.as_ref().and_then(Workload::service_account) {
             installation.service_account.name = name.into();
@@ -131,16 +139,16 @@ impl Cluster {
 }
 
 pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
-    let report = &Terminal::default();
+    let report = &Terminal::with_progress();
     match command {
         MigrationCommand::Adopt { output: Some(Output::Patch), change, cluster, .. } => {
-            let (client, scope, _) = cluster.connect(None).await?;
+            let (client, scope, _) = cluster.connect(None, report).await?;
             for patch in migration::adoption_patches(&client, &scope, &change.targets.selection(), report).await? {
                 terminal::print(format!("---\n{}", serde_saphyr::to_string(&patch)?).as_bytes())?;
             }
         }
         MigrationCommand::Adopt { output: None, force, change, cluster } => {
-            let (client, scope, installation) = cluster.inspect(Some(&change)).await?;
+            let (client, scope, installation) = cluster.inspect(Some(&change), report).await?;
             let required = (!force).then_some(&installation);
             migration::adopt(&client, &scope, &change.targets.selection(), required, report).await?;
         }
@@ -151,13 +159,16 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
                 None => UnfinishedJobs::Report,
             };
             let options = ReleaseOptions { unfinished, without_policies };
-            let (client, scope, installation) = cluster.connect(Some(&change)).await?;
+            let (client, scope, installation) = cluster.connect(Some(&change), report).await?;
             migration::release(&client, &scope, &change.targets.selection(), &installation, &options, report).await?;
         }
         MigrationCommand::Doctor { before_uninstall, config, cluster } => {
             let given = config.as_deref().map(config::notifications).transpose()?;
-            let (client, scope, installation) =
-                if before_uninstall { cluster.connect(None).await? } else { cluster.inspect(None).await? };
+            let (client, scope, installation) = if before_uninstall {
+                cluster.connect(None, report).await?
+            } else {
+                cluster.inspect(None, report).await?
+            };
             if before_uninstall {
                 migration::check_uninstall(&client, &scope, &installation, report).await?;
             } else {

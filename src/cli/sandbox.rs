@@ -24,7 +24,7 @@ use super::sandbox_objects::create_all;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
 use super::{samples, terminal};
-use crate::client::{Client, CommandScope, DryRun, Invocation, RequestIdentity};
+use crate::client::{Client, CommandScope, DryRun, Invocation, Progress, RequestIdentity};
 use crate::clock::Clock;
 use crate::cluster::{ApiClientOptions, Clients};
 use crate::controllers::{Manager, RunOptions, Setup};
@@ -277,6 +277,7 @@ async fn bind_dashboard(
         field_manager: String::new(),
         identity: RequestIdentity::Own,
         mask: Mask::default(),
+        progress: Progress::default(),
     };
     let options = dashboard::DashboardOptions {
         client,

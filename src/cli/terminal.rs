@@ -2,6 +2,8 @@
 //!
 //! The text may come from cluster objects, files or arguments, so control characters are escaped here, whatever their
 //! source.
+//!
+//! While a step of the [`Progress`] is open, write only through the [`Terminal`], which removes the progress line first.
 
 use std::cell::Cell;
 use std::ffi::OsString;
@@ -9,9 +11,10 @@ use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 
 use anstyle::{AnsiColor, Style};
+use indicatif::{HumanCount, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tabwriter::TabWriter;
 
-use crate::client::CommandReporter;
+use crate::client::{CommandReporter, Progress, ProgressView, StepCount};
 use crate::util::escape;
 
 /// Text and its color.
@@ -74,11 +77,20 @@ pub(super) fn is_output_interactive() -> bool {
     io::stdout().is_terminal()
 }
 
-/// Shows `text` in place of the last progress, if standard error is a terminal. The empty text removes it.
-pub(super) fn progress(text: &str) {
-    if io::stderr().is_terminal() {
-        let _unwritten = write!(io::stderr(), "\r{:40}\r", escape::line(text));
-    }
+/// Whether standard output is neither a terminal nor a pipe that may lead to one.
+#[cfg(unix)]
+fn is_output_off_screen() -> bool {
+    use std::os::fd::AsFd;
+    use std::os::unix::fs::FileTypeExt;
+
+    let Ok(descriptor) = io::stdout().as_fd().try_clone_to_owned() else { return false };
+    let Ok(metadata) = std::fs::File::from(descriptor).metadata() else { return false };
+    metadata.is_file() || metadata.file_type().is_char_device() && !is_output_interactive()
+}
+
+#[cfg(not(unix))]
+fn is_output_off_screen() -> bool {
+    false
 }
 
 /// Writes exactly one line to standard output.
@@ -123,31 +135,73 @@ fn to_stderr(text: &str) {
     let _unwritten = io::stderr().write_all(escape::lines(text).as_bytes());
 }
 
-/// Prints the messages of a command, and counts its errors and warnings.
+/// The progress line on standard error. It has a bar only while it is on the screen.
+#[derive(Default)]
+struct ProgressLine(Option<ProgressBar>);
+
+impl ProgressView for ProgressLine {
+    fn show(&mut self, StepCount { what, done, total }: &StepCount) {
+        let bar = self.0.get_or_insert_with(|| {
+            // `wide_msg` is cut to the terminal's width.
+            let style = ProgressStyle::with_template("{wide_msg}").unwrap_or_else(|_| ProgressStyle::default_spinner());
+            ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr()).with_style(style)
+        });
+        let total = total.map(|total| format!(" of {}", HumanCount(total as u64))).unwrap_or_default();
+        bar.set_message(format!("{}: {}{total}", escape::line(what), HumanCount(*done as u64)));
+    }
+
+    fn clear(&mut self) {
+        if let Some(bar) = self.0.take() {
+            bar.finish_and_clear();
+        }
+    }
+}
+
+/// Prints the messages of a command, and counts its errors and warnings. The default shows no progress.
 #[derive(Default)]
 pub(super) struct Terminal {
+    pub(super) progress: Progress,
+    is_output_off_screen: bool,
     errors: Cell<usize>,
     warnings: Cell<usize>,
 }
 
 impl CommandReporter for Terminal {
     fn info(&self, text: String) {
+        let _hidden = (!self.is_output_off_screen).then(|| self.progress.hide());
         // A closed pipe must not stop a change halfway.
         let _unwritten = line(text);
     }
 
     fn warning(&self, text: String) {
+        let _hidden = self.progress.hide();
         self.warnings.set(self.warnings.get() + 1);
         warning(text);
     }
 
     fn error(&self, text: String) {
+        let _hidden = self.progress.hide();
         self.errors.set(self.errors.get() + 1);
         error(text);
     }
 }
 
 impl Terminal {
+    /// Shows the progress if standard error is a terminal. It must be called on a tokio runtime.
+    pub(super) fn with_progress() -> Self {
+        if !io::stderr().is_terminal() {
+            return Self::default();
+        }
+        let progress = Progress::shown_on(ProgressLine::default());
+        Self { progress, is_output_off_screen: is_output_off_screen(), ..Self::default() }
+    }
+
+    /// Like [`note`], during a step.
+    pub(super) fn note(&self, text: impl Display) {
+        let _hidden = self.progress.hide();
+        note(text);
+    }
+
     pub(super) fn warnings(&self) -> usize {
         self.warnings.get()
     }

@@ -24,7 +24,8 @@ pub(crate) fn read_config_maps(
 ) -> impl Stream<Item = (Result<Option<Value>, ApiFailure>, ObjectKey)> {
     let path =
         |key: &ObjectKey| format!("{}/{}", collection::<ConfigMap>(Some(&key.namespace)), percent::encode(&key.name));
-    stream::iter(keys).map(move |key| async move { (client.find(&path(&key)).await, key) }).buffered(CONCURRENCY)
+    let responses = stream::iter(keys).map(move |key| async move { (client.find(&path(&key)).await, key) });
+    client.progress.count_stream("Reading calendars", responses.buffered(CONCURRENCY))
 }
 
 /// Reads the calendars that `cronjobs` name. As in the controller, a ConfigMap without the calendar label counts as

@@ -10,6 +10,7 @@ mod invocation;
 mod lease;
 mod marks;
 mod ownership;
+mod progress;
 mod record;
 mod requests;
 mod scope;
@@ -24,6 +25,7 @@ pub(crate) use lease::{
 };
 pub(crate) use marks::Marks;
 pub(crate) use ownership::{ConflictingOwner, FieldOwners, FieldPath, is_readopted};
+pub(crate) use progress::{Progress, ProgressView, Step, StepCount};
 pub(crate) use record::{Controller, CronJobRecord};
 pub(crate) use requests::{Client, DryRun, JSON_PATCH, MERGE_PATCH, RequestIdentity, collection};
 pub(crate) use scope::{CommandScope, Selection};

@@ -11,7 +11,7 @@ use kube::api::{ListParams, Resource};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Invocation;
+use super::{Invocation, Progress};
 use crate::api::Page;
 use crate::cluster::exchange;
 use crate::mask::Mask;
@@ -51,6 +51,8 @@ pub(crate) struct Client {
     pub(crate) identity: RequestIdentity,
     /// Masks the output of containers that is read for a diagnosis.
     pub(crate) mask: Mask,
+    /// Every list is a step of it.
+    pub(crate) progress: Progress,
 }
 
 /// The user that requests are made as.
@@ -183,6 +185,7 @@ impl Client {
         selectors: &ListParams,
         mut visit: impl FnMut(&str),
     ) -> Result<(), ApiFailure> {
+        let step = self.progress.step(&format!("Listing {}", plural_of(path)), None);
         let mut params = selectors.clone().limit(PAGE_SIZE);
         loop {
             let request = kube::core::Request::new(path)
@@ -192,6 +195,7 @@ impl Client {
             let page: Page<'_> = parse(&body)?;
             let items = page.items.as_ref().ok_or_else(|| ApiFailure::unreadable("it is not a list".to_owned()))?;
             items.iter().for_each(|item| visit(item.get()));
+            step.advance(items.len());
             let Some(token) = page.next() else { return Ok(()) };
             params.continue_token = Some(token);
         }
@@ -230,6 +234,18 @@ impl Client {
                 Err(failure) => return Err(failure),
             }
         }
+    }
+}
+
+/// What users call the objects of the collection at `path`.
+fn plural_of(path: &str) -> &str {
+    match path.rsplit('/').next().unwrap_or(path) {
+        "cronjobs" => "CronJobs",
+        "deployments" => "Deployments",
+        "jobs" => "Jobs",
+        "leases" => "Leases",
+        "pods" => "Pods",
+        other => other,
     }
 }
 

@@ -61,7 +61,8 @@ pub(crate) async fn adopt(
     warn_of_conflicting_owners(client, &entries, report).await;
     let total = entries.len();
     let results = stream::iter(entries).map(|mut entry| async { (mark(client, &mut entry).await, entry) });
-    let mut results = results.buffered(CONCURRENCY).zip(stream::iter(1..));
+    let results = client.progress.count_stream("Adopting CronJobs", results.buffered(CONCURRENCY));
+    let mut results = results.zip(stream::iter(1..));
     while let Some(((result, entry), count)) = results.next().await {
         match result {
             Ok(true) => {
@@ -95,7 +96,7 @@ async fn runnable(
     let calendars = read_calendars(client, &entries, report).await;
     let account = installation.describe_account(client).await;
     let (mut reviews, mut runnable) = (BTreeMap::new(), Vec::new());
-    for entry in entries {
+    for entry in client.progress.count("Checking permissions", entries.into_iter()) {
         let namespace = &entry.key.namespace;
         let mut rules: Vec<Rule> = vec![(wire(entry.flavor).group, "jobs", &["create"])];
         rules.extend(entry.calendar().map(|_| CALENDAR_RULE));

@@ -60,7 +60,7 @@ pub(super) async fn compare_creators(
     report: &dyn CommandReporter,
 ) -> Vec<Vec<AdmissionFinding>> {
     let (mut creators, mut unchecked) = (BTreeMap::new(), Vec::new());
-    for entry in entries {
+    for entry in client.progress.count("Checking who may create Jobs and Pods", entries.iter()) {
         let namespace = &entry.key.namespace;
         for kind in
             [Kind::Job(entry.flavor)].into_iter().chain((entry.flavor == Flavor::Kubernetes).then_some(Kind::Pod))
@@ -78,7 +78,8 @@ pub(super) async fn compare_creators(
         ));
     }
     let comparison = Comparison { installation, creators, unresponsive: DashMap::new() };
-    let findings = stream::iter(entries).map(|entry| comparison.check(entry)).buffered(CONCURRENCY).collect().await;
+    let findings = stream::iter(entries).map(|entry| comparison.check(entry)).buffered(CONCURRENCY);
+    let findings = client.progress.count_stream("Checking admission", findings).collect().await;
     for (namespace, failure) in BTreeMap::from_iter(comparison.unresponsive) {
         report.warning(format!(
             "unchecked: admission in namespace {namespace}, because a dry run failed: {}. An admission webhook that hangs \

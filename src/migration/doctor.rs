@@ -211,7 +211,7 @@ async fn check_finalizers(
         Some(as_controller) if stuck.peek().is_some() && as_controller.get("/version").await.is_ok() => as_controller,
         _ => client.clone(),
     };
-    for entry in stuck {
+    for entry in client.progress.count("Checking finalizers", stuck) {
         report_finalizer(&client, entry, "see the Job's events and the controller's log", report).await;
     }
 }
@@ -305,7 +305,7 @@ async fn report_dependent_jobs(
     report: &dyn CommandReporter,
 ) {
     let job_controller = &installation.job_controller;
-    for entry in jobs {
+    for entry in client.progress.count("Checking Jobs", jobs.iter()) {
         if entry.job.finalizer.is_some() {
             let release = client.invocation.own(&format!("release --all -n {}", entry.job.key.namespace));
             report_finalizer(client, entry, &format!("`{release}` removes it"), report).await;

@@ -24,8 +24,9 @@ pub(super) async fn warn_of_conflicting_owners(
     let namespaces = BTreeSet::from_iter(entries.iter().map(|entry| &*entry.key.namespace));
     let of_namespaces = stream::iter(namespaces).map(|name| namespace_warning(client, name)).buffered(CONCURRENCY);
     let of_cronjobs = stream::iter(&entries).map(|entry| entry.adoption_warnings(client)).buffered(CONCURRENCY);
+    let of_namespaces = client.progress.count_stream("Checking namespaces", of_namespaces);
     let mut warnings: Vec<String> = of_namespaces.filter_map(std::future::ready).collect().await;
-    warnings.extend(of_cronjobs.concat().await);
+    warnings.extend(client.progress.count_stream("Checking field managers", of_cronjobs).concat().await);
     warnings.extend(entries.iter().filter_map(|entry| flux_warning(&entry.to_string(), &entry.json())));
     warnings.into_iter().for_each(|warning| report.warning(warning));
     advise_on_compare_options(client, &entries, report).await;
@@ -35,7 +36,7 @@ pub(super) async fn warn_of_conflicting_owners(
 /// annotation. The Application is not read, so this is no warning.
 async fn advise_on_compare_options(client: &Client, entries: &[&CronJobRecord], report: &dyn CommandReporter) {
     let mut tried_namespaces = BTreeSet::new();
-    for entry in entries {
+    for entry in client.progress.count("Checking field managers", entries.iter()) {
         let has_deadline = matches!(entry.marks().deadline_s(), Ok(Some(_)));
         if has_deadline
             && FieldOwners(&entry.json()).is_synced_by_argo_cd()

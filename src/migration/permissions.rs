@@ -56,7 +56,7 @@ impl NeededPermissions {
         report: &dyn CommandReporter,
     ) {
         let account = &installation.service_account;
-        for namespace in scope.namespaces.iter().map(Option::as_deref) {
+        for namespace in client.progress.count("Checking permissions", scope.namespaces.iter().map(Option::as_deref)) {
             let location = namespace.map_or_else(|| "all namespaces".to_owned(), |name| format!("namespace {name}"));
             match missing_permissions(client, account, namespace, &self.required).await {
                 Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {location}")),

@@ -125,9 +125,11 @@ impl Release<'_> {
         jobs.retain(|owner, _| {
             selected.contains(owner) || matches!(selection, Selection::All) && !kept.contains(owner)
         });
-        stream::iter(released).for_each_concurrent(CONCURRENCY, |entry| self.clean_up(entry, &jobs)).await;
+        let cleanups = stream::iter(released).map(|entry| self.clean_up(entry, &jobs)).buffer_unordered(CONCURRENCY);
+        client.progress.count_stream("Cleaning up CronJobs", cleanups).collect::<()>().await;
         let others = jobs.iter().filter(|(owner, _)| !selected.contains(owner)).flat_map(|(_, jobs)| jobs);
-        for job in others.filter(|entry| entry.job.finalizer.is_some()) {
+        let orphans = others.filter(|entry| entry.job.finalizer.is_some());
+        for job in client.progress.count("Cleaning up Jobs", orphans) {
             if let Err(error) = self.clean_up_orphan(job).await {
                 report.error(format!("{job}: {error:#}"));
             }
@@ -143,7 +145,9 @@ impl Release<'_> {
         self.await_jobs(&mut unfinished, deadline).await?;
         let unfinished = BTreeSet::from_iter(unfinished.iter().map(|entry| &entry.job.uid));
         let held = scope.held_pods(client, ours().filter(|entry| !unfinished.contains(&entry.job.uid)), report).await;
-        stream::iter(&held).for_each_concurrent(CONCURRENCY, |pod| pod.remove_finalizer(client, report)).await;
+        let removals =
+            stream::iter(&held).map(|pod| pod.remove_finalizer(client, report)).buffer_unordered(CONCURRENCY);
+        client.progress.count_stream("Cleaning up Pods", removals).collect::<()>().await;
         Ok(())
     }
 
@@ -210,7 +214,8 @@ impl Release<'_> {
             };
             result.map_err(|error| report.error(format!("{entry} is not released: {error:#}"))).ok().map(|()| entry)
         });
-        Ok(results.buffered(CONCURRENCY).filter_map(std::future::ready).collect().await)
+        let results = client.progress.count_stream("Handing back the Jobs of CronJobs", results.buffered(CONCURRENCY));
+        Ok(results.filter_map(std::future::ready).collect().await)
     }
 
     /// Unmarks one batch of CronJobs, and returns those for which that succeeded. For the `[n/total]` prefix of the
@@ -223,7 +228,8 @@ impl Release<'_> {
     ) -> anyhow::Result<Vec<CronJobRecord>> {
         let (jobs, first) = (&self.jobs().await?, last + 1 - entries.len());
         let results = stream::iter(entries).map(|mut entry| async { (self.unmark(&mut entry, jobs).await, entry) });
-        let mut results = results.buffered(CONCURRENCY).zip(stream::iter(first..));
+        let results = self.client.progress.count_stream("Releasing CronJobs", results.buffered(CONCURRENCY));
+        let mut results = results.zip(stream::iter(first..));
         let mut released = Vec::new();
         while let Some(((result, entry), count)) = results.next().await {
             match result {
@@ -358,12 +364,14 @@ impl Release<'_> {
 
     /// Removes Jobs from `jobs` as they finish.
     async fn poll(&self, jobs: &mut Vec<&JobEntry>) -> anyhow::Result<()> {
+        let step = self.client.progress.step("Waiting for Jobs to end", Some(jobs.len()));
         while !jobs.is_empty() {
             tokio::time::sleep(PAUSE).await;
             for index in (0..jobs.len()).rev() {
                 let live = jobs[index].reread(self.client).await?;
                 if !live.is_some_and(|live| live.depends_on(&self.installation.job_controller)) {
                     self.report.info(format!("{} ended", jobs.remove(index)));
+                    step.advance(1);
                 }
             }
         }

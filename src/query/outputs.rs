@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 
 use super::evidence::{CONCURRENT_LISTS, JOBS_PER_LIST};
 use super::{Evidence, Problem, read_log_end};
-use crate::client::Client;
+use crate::client::{Client, Step};
 use crate::diagnosis::FailedContainer;
 use crate::mask::Mask;
 use crate::model::{Flavor, JobObject, Uid, UnreadLog, WallTime};
@@ -58,6 +58,7 @@ pub(crate) struct ReadCounts {
 struct Round<'a> {
     client: &'a Client,
     now: WallTime,
+    step: Step,
     permits: Semaphore,
     /// The namespaces in which a read was forbidden. Further requests would only fill the audit log.
     forbidden: Mutex<FxHashSet<Arc<str>>>,
@@ -66,8 +67,9 @@ struct Round<'a> {
 impl Outputs {
     /// Reads what is missing for `problems`, and forgets all else. If it is cancelled, what was read stays.
     pub(crate) async fn read(&self, client: &Client, problems: &[Problem], now: WallTime) {
-        let round = Round { client, now, permits: Semaphore::new(CONCURRENT_LOGS), forbidden: Mutex::default() };
         let missing = self.missing(problems);
+        let step = client.progress.step("Reading logs", Some(missing.values().map(Vec::len).sum()));
+        let round = Round { client, now, step, permits: Semaphore::new(CONCURRENT_LOGS), forbidden: Mutex::default() };
         let mut batches = Vec::new();
         for ((flavor, _), jobs) in &missing {
             batches.extend(jobs.chunks(JOBS_PER_LIST).map(|jobs| self.read_batch(&round, *flavor, jobs)));
@@ -90,15 +92,19 @@ impl Outputs {
     }
 
     async fn read_batch(&self, round: &Round<'_>, flavor: Flavor, jobs: &[&JobObject]) {
-        match Evidence::of_pods(round.client, flavor, jobs).await {
-            Ok(evidence) => _ = join_all(jobs.iter().map(|job| self.read_job(round, &evidence, job))).await,
-            Err(failure) if failure.code == 403 => {
-                let output =
-                    JobOutput { container: None, text: Err(UnreadLog::Forbidden), reads: 0, is_last_attempt: true };
-                self.0.lock().extend(jobs.iter().map(|job| (job.uid.clone(), output.clone())));
+        let failure = match Evidence::of_pods(round.client, flavor, jobs).await {
+            Ok(evidence) => {
+                join_all(jobs.iter().map(|job| self.read_job(round, &evidence, job))).await;
+                return;
             }
-            Err(_) => {}
+            Err(failure) => failure,
+        };
+        if failure.code == 403 {
+            let output =
+                JobOutput { container: None, text: Err(UnreadLog::Forbidden), reads: 0, is_last_attempt: true };
+            self.0.lock().extend(jobs.iter().map(|job| (job.uid.clone(), output.clone())));
         }
+        round.step.advance(jobs.len());
     }
 
     async fn read_job(&self, round: &Round<'_>, evidence: &Evidence, job: &JobObject) {
@@ -121,6 +127,7 @@ impl Outputs {
             output.text = Ok(message);
         }
         self.0.lock().insert(job.uid.clone(), output);
+        round.step.advance(1);
     }
 
     /// Gives `problem` the output that was read for it. `mask` may be newer than that.

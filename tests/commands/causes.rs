@@ -1,6 +1,7 @@
 //! `list`, `trigger --failed` and the dashboard show the same causes, on a cluster without the controller.
 
 mod gaps;
+mod progress;
 
 use std::time::Duration;
 

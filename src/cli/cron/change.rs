@@ -95,10 +95,16 @@ impl RequestArgs {
     }
 
     /// With `--wait`, awaits `end` for at most `--timeout`. Otherwise it returns at once.
-    pub(super) async fn wait(&self, end: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+    pub(super) async fn wait(
+        &self,
+        session: &Session,
+        end: impl Future<Output = anyhow::Result<()>>,
+    ) -> anyhow::Result<()> {
         if !self.wait {
             return Ok(());
         }
+        // `end` prints its own progress.
+        let _hidden = session.client.progress.hide();
         let ended = tokio::time::timeout(self.timeout.unwrap_or(Duration::MAX), end).await;
         ended.map_err(|_elapsed| anyhow!("not finished within --timeout; nothing was stopped"))?
     }
@@ -118,13 +124,13 @@ impl ChangeArgs {
         let session = self.connect().await?;
         let snapshots = session.snapshots(&selection).await?;
         ensure!(!snapshots.is_empty(), "no CronJob in {} matches", session.scope);
-        apply_to(&session, snapshots, Progress::Hidden, action).await
+        apply_to(&session, snapshots, DoneLines::Hidden, action).await
     }
 }
 
-/// Whether a command says how many of its CronJobs are done.
+/// Whether a command prints a numbered line for each CronJob that is done.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Progress {
+pub(super) enum DoneLines {
     Shown,
     Hidden,
 }
@@ -133,7 +139,7 @@ pub(super) enum Progress {
 pub(super) async fn apply_to(
     session: &Session,
     snapshots: Vec<CronJobSnapshot>,
-    progress: Progress,
+    done_lines: DoneLines,
     action: impl AsyncFn(&Session, &mut Target<'_>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let Session { client, report, as_of, .. } = session;
@@ -144,15 +150,16 @@ pub(super) async fn apply_to(
         let result = action(session, &mut target).await;
         (target.snapshot.cronjob.to_string(), result)
     });
-    let mut results = results.buffer_unordered(CONCURRENCY).zip(stream::iter(1..));
+    let results = client.progress.count_stream("Changing CronJobs", results.buffer_unordered(CONCURRENCY));
+    let mut results = results.zip(stream::iter(1..));
     while let Some(((cronjob, result), done)) = results.next().await {
         let word = if result.is_ok() { "done" } else { "failed" };
         match result.with_context(|| cronjob.clone()) {
             Err(error) if total > 1 => report.error(with_causes(&error)),
             result => result?,
         }
-        if total > 1 && progress == Progress::Shown {
-            terminal::note(format!("[{done}/{total}] {cronjob} {word}"));
+        if total > 1 && done_lines == DoneLines::Shown {
+            report.note(format!("[{done}/{total}] {cronjob} {word}"));
         }
     }
     report.finish()
@@ -165,7 +172,7 @@ pub(super) async fn backfill(BackfillArgs { name, from, to, request, change }: B
         ensure!(from <= to.min(session.as_of.now), "--from must be in the past, and not after --to");
         let runs = actions::backfill(target, (from, to), &request.parameters()).await?;
         let awaited = actions::Awaited::Backfill { runs, show: &|text| terminal::note(text) };
-        request.wait(actions::wait(target, awaited)).await
+        request.wait(session, actions::wait(target, awaited)).await
     };
     change.apply(Selection::Names(vec![name]), action).await
 }

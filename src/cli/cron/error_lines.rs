@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::session::Session;
 use crate::cli::connection::LeaseArg;
@@ -13,7 +13,6 @@ use crate::query::{Outputs, Problem, SharedSettings};
 
 /// How long a list waits for its error lines.
 pub(super) const READ_WITHIN: Duration = Duration::from_secs(5);
-const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Args)]
 pub(super) struct ReadLogsArg {
@@ -44,18 +43,7 @@ impl Session {
             let client = Client { mask: settings.mask.clone(), ..self.client.clone() };
             outputs.read(&client, &wanted, self.as_of.now).await;
         };
-        let show_progress = async {
-            loop {
-                sleep(PROGRESS_EVERY).await;
-                let counts = outputs.counts(&wanted);
-                terminal::progress(&format!("Reading logs: {} of {}", counts.wanted - counts.open, counts.wanted));
-            }
-        };
-        tokio::select! {
-            biased;
-            _ = timeout(limit, read) => terminal::progress(""),
-            () = show_progress => {}
-        }
+        let _late = timeout(limit, read).await;
 
         problems.into_iter().for_each(|problem| outputs.fill(problem, &settings.mask));
         let counts = outputs.counts(&wanted);

@@ -78,7 +78,7 @@ impl Choice {
         let (snapshots, as_of) = (session.snapshots(selection).await?, session.as_of);
         let evidence = Evidence::read_many(&session.client, &snapshots, as_of).await;
         let (mut candidates, mut others) = (Vec::new(), Vec::new());
-        for snapshot in snapshots {
+        for snapshot in session.client.progress.count("Checking CronJobs", snapshots.into_iter()) {
             let since = self.since.map(|since| since.period(as_of.now, session.zone(&snapshot), Direction::Past).0);
             match snapshot.unrepaired(as_of, &evidence) {
                 Some(run) if Some(run.at) >= since => candidates.push(Candidate { snapshot, run }),

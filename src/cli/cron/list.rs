@@ -122,7 +122,7 @@ pub(super) async fn execute(args: ListArgs) -> anyhow::Result<()> {
     session.check_leader(&args.lease, &mut snapshots).await?;
     let evidence = Evidence::read_many(&session.client, &snapshots, as_of).await;
     let within = args.within.map(|within| TimeDelta::from_std(within).unwrap_or(TimeDelta::MAX));
-    let rows = snapshots.iter().map(|snapshot| Row {
+    let rows = session.client.progress.count("Checking CronJobs", snapshots.iter()).map(|snapshot| Row {
         summary: snapshot.summary(as_of, &evidence),
         runs_within: within
             .map(|within| snapshot.starts(as_of).take(MAX_RUNS).take_while(|at| *at - as_of.now <= within).count()),

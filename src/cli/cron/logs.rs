@@ -125,6 +125,8 @@ async fn print(session: &Session, snapshot: &CronJobSnapshot, name: &Arc<str>, a
         since_seconds: args.since.map(|since| since.as_secs().max(1).try_into().unwrap_or(i64::MAX)),
         ..LogParams::default()
     };
+    // The reader lists Pods while it prints.
+    let _hidden = session.client.progress.hide();
     let created = job.creation_time.map(|at| format!(", created {}", text::time(at, session.zone(snapshot))));
     terminal::note(format!("Job {}{}", job.key.name, created.unwrap_or_default()));
     let sink = &Printer { is_raw: args.raw, on_error: &|text| session.report.error(text) };

@@ -37,10 +37,11 @@ pub(super) struct Session {
 
 impl CommonArgs {
     pub(super) async fn connect(self, write: Option<&WriteArgs>) -> anyhow::Result<Session> {
-        let (client, scope) = self.connection.connect(write).await?;
+        let report = Terminal::with_progress();
+        let (client, scope) = self.connection.connect(write, &report).await?;
         let now = client.server_time(Clock::system().wall()).await?;
         let as_of = AsOf { now, local: self.default_time_zone };
-        Ok(Session { client, scope, report: Terminal::default(), as_of, time_zone: self.time_zone })
+        Ok(Session { client, scope, report, as_of, time_zone: self.time_zone })
     }
 }
 

@@ -8,7 +8,7 @@ use clap::builder::NonEmptyStringValueParser;
 use futures::future::OptionFuture;
 use kube::core::subresource::LogParams;
 
-use super::change::{ChangeArgs, Progress, RequestArgs, apply_to};
+use super::change::{ChangeArgs, DoneLines, RequestArgs, apply_to};
 use super::error_lines::ReadLogsArg;
 use super::failed::Choice;
 use super::logs::Printer;
@@ -88,7 +88,7 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
     let is_single = snapshots.len() == 1;
     ensure!(is_single || !logs, "--logs takes one CronJob");
 
-    let action = async |_: &Session, target: &mut Target<'_>| {
+    let action = async |session: &Session, target: &mut Target<'_>| {
         let job = actions::trigger(target, &request.parameters(), direct).await?;
         let end = async {
             if target.is_dry_run() {
@@ -99,10 +99,10 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
                 futures::future::join(actions::progress(target, &job, |text| terminal::note(text)), logs).await;
             actions::wait(target, actions::Awaited::Job { name: &job, last_cause: cause }).await
         };
-        request.wait(end).await
+        request.wait(session, end).await
     };
-    let progress = if session.client.dry_run == DryRun::None { Progress::Shown } else { Progress::Hidden };
-    apply_to(&session, snapshots, progress, action).await
+    let done_lines = if session.client.dry_run == DryRun::None { DoneLines::Shown } else { DoneLines::Hidden };
+    apply_to(&session, snapshots, done_lines, action).await
 }
 
 /// Streams the logs of the Job for `trigger --logs`. Only the run's outcome decides the exit code, so a log that cannot

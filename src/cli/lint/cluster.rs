@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::output::{ClusterScope, Source};
 use crate::api::wire;
 use crate::cli::connection::Connection;
+use crate::cli::terminal::Terminal;
 use crate::cli::with_causes;
 use crate::client::{Client, read_config_maps};
 use crate::lint::{Input, Unavailable, calendar_of};
@@ -28,7 +29,7 @@ async fn read_cronjobs(
     checked: &mut ClusterScope,
     input: &mut Input,
 ) -> anyhow::Result<Client> {
-    let (client, scope) = connection.connect(None).await?;
+    let (client, scope) = connection.connect(None, &Terminal::with_progress()).await?;
     checked.all_namespaces = scope.namespaces.contains(&None);
     checked.namespaces = scope.namespaces.iter().flatten().cloned().collect();
     let flavors = scope.flavors(&client).await?;

@@ -14,9 +14,10 @@ use crate::query::{AsOf, Controller, CronJobSnapshot, read_snapshots};
 /// invalid (exit code 2).
 pub(super) async fn report(args: &NextArgs, name: &str, from: WallTime) -> anyhow::Result<Result<Report, String>> {
     let connection = Connection::clone(&args.connection).in_namespace(args.namespace_or_count.as_deref());
-    let (client, scope) = connection.connect(None).await?;
+    let terminal = Terminal::with_progress();
+    let (client, scope) = connection.connect(None, &terminal).await?;
     let selection = Selection::Names(vec![name.to_owned()]);
-    let mut snapshots = read_snapshots(&client, &scope, &selection, &Terminal::default()).await?;
+    let mut snapshots = read_snapshots(&client, &scope, &selection, &terminal).await?;
     Ok(report_on(args, &snapshots.pop().context("CronJob not found")?, from))
 }
 

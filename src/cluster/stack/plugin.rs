@@ -5,6 +5,7 @@
 
 use std::io::{ErrorKind, IsTerminal};
 use std::process::Stdio;
+use std::sync::Arc;
 
 use kube::config::{ExecConfig, ExecInteractiveMode};
 use serde::Deserialize;
@@ -19,10 +20,13 @@ use crate::file::MOST_BYTES;
 use crate::model::WallTime;
 
 /// When a plugin's standard error, which may hold a login prompt, goes to that of this process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub(crate) enum PluginStderr {
     /// Always, as with kubectl. A device login prints its code there although it reads no input.
-    Shown,
+    Shown {
+        /// Called before each run of the plugin. The terminal is the plugin's until the result is dropped.
+        lend_terminal: Arc<dyn Fn() -> Box<dyn Send> + Send + Sync>,
+    },
     /// Unless `interactiveMode` is `Never`. For processes whose standard error is a log, and for shell completion.
     ShownIfInteractive,
 }
@@ -44,13 +48,17 @@ struct Status {
 }
 
 /// Runs the plugin and returns its credential. Dropping the future kills the plugin.
-pub(super) async fn run(exec: &ExecConfig, stderr: PluginStderr) -> Result<Credential, BoxError> {
+pub(super) async fn run(exec: &ExecConfig, stderr: &PluginStderr) -> Result<Credential, BoxError> {
     let program = exec.command.as_deref().ok_or("exec.command is not set")?;
+    let _terminal = match stderr {
+        PluginStderr::Shown { lend_terminal } => Some(lend_terminal()),
+        PluginStderr::ShownIfInteractive => None,
+    };
     let credential = output(program, exec, stderr).await.and_then(|output| parse(&output, exec));
     credential.map_err(|why| format!("credential plugin {program:?}: {why}").into())
 }
 
-async fn output(program: &str, exec: &ExecConfig, stderr: PluginStderr) -> Result<Vec<u8>, BoxError> {
+async fn output(program: &str, exec: &ExecConfig, stderr: &PluginStderr) -> Result<Vec<u8>, BoxError> {
     let mut child =
         command(program, exec, stderr)?.spawn().map_err(|error| match (error.kind(), &exec.install_hint) {
             (ErrorKind::NotFound, Some(hint)) => {
@@ -70,7 +78,7 @@ async fn output(program: &str, exec: &ExecConfig, stderr: PluginStderr) -> Resul
     if status.success() { Ok(output) } else { Err(format!("failed with {status}; run it by hand to see why").into()) }
 }
 
-fn command(program: &str, exec: &ExecConfig, stderr: PluginStderr) -> Result<Command, BoxError> {
+fn command(program: &str, exec: &ExecConfig, stderr: &PluginStderr) -> Result<Command, BoxError> {
     let may_prompt = exec.interactive_mode != Some(ExecInteractiveMode::Never);
     let interactive = may_prompt && std::io::stdin().is_terminal();
     if exec.interactive_mode == Some(ExecInteractiveMode::Always) && !interactive {
@@ -91,7 +99,7 @@ fn command(program: &str, exec: &ExecConfig, stderr: PluginStderr) -> Result<Com
         .envs(exec.env.iter().flatten().filter_map(|entry| entry.get("name").zip(entry.get("value"))))
         .env("KUBERNETES_EXEC_INFO", info.to_string())
         .stdin(inherit_if(interactive))
-        .stderr(inherit_if(may_prompt || stderr == PluginStderr::Shown))
+        .stderr(inherit_if(may_prompt || matches!(stderr, PluginStderr::Shown { .. })))
         .stdout(Stdio::piped())
         .kill_on_drop(true);
     for name in exec.drop_env.iter().flatten() {

@@ -39,7 +39,7 @@ impl Source for User {
             let Some(exec) = active_plugin(&self.info) else {
                 return Ok(Credential { header: header(&self.info)?, identity, expires: None });
             };
-            let issued = plugin::run(exec, self.plugin_stderr).await.map_err(StackError::Credentials)?;
+            let issued = plugin::run(exec, &self.plugin_stderr).await.map_err(StackError::Credentials)?;
             Ok(Credential { identity: issued.identity.or(identity), ..issued })
         })
     }

@@ -55,8 +55,10 @@ impl Evidence {
 
         let mut evidence = Self::default();
         evidence.add_queues(snapshots);
+        let step = client.progress.step("Reading Pods and events", Some(reads.len()));
         let mut parts = stream::iter(reads).buffered(CONCURRENT_LISTS);
         while let Some((namespace, (part, failed))) = parts.next().await {
+            step.advance(1);
             evidence.absorb(part);
             for list in failed {
                 gaps.on_failure(namespace, list);
