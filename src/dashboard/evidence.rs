@@ -2,11 +2,12 @@
 //!
 //! They are not watched, but listed for the dashboard pages that are open. Each read runs in the background, so that a
 //! slow API server does not delay the page. Its result is reused, so that a page that keeps refreshing costs few
-//! requests.
+//! requests. The more lists the overview needs, the longer its result is reused.
 
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::sync::SetOnce;
@@ -26,8 +27,12 @@ use crate::util::lock::Mutex;
 const WAIT: Duration = Duration::from_millis(400);
 /// A result is read again at this age, even if its CronJob or Job has not changed.
 const REFRESH_AFTER: Duration = Duration::from_secs(10);
-/// A read is removed from the cache at this age.
+/// The overview sends one list in this time, on average.
+const TIME_PER_LIST: Duration = Duration::from_millis(500);
+/// A result that is due to be read again is removed once no page has asked for it for this long.
 const FORGET_AFTER: Duration = Duration::from_secs(120);
+/// The limit for reading logs, after which the next read takes the problems of that time.
+const LOGS_WITHIN: Duration = Duration::from_secs(60);
 
 pub(super) struct EvidenceCache {
     overview: Reads<(), Evidence>,
@@ -36,6 +41,22 @@ pub(super) struct EvidenceCache {
     /// The background reads that fill `outputs`.
     logs: Reads<(), ()>,
     outputs: Arc<Outputs>,
+    overview_lists: Arc<OverviewLists>,
+}
+
+/// How many lists the two reads of the overview needed last time.
+#[derive(Default)]
+struct OverviewLists {
+    for_causes: AtomicUsize,
+    for_logs: AtomicUsize,
+}
+
+impl OverviewLists {
+    /// How long each of the two reads waits before it is repeated.
+    fn interval(&self) -> Duration {
+        let lists = self.for_causes.load(Ordering::Relaxed) + self.for_logs.load(Ordering::Relaxed);
+        REFRESH_AFTER.max(TIME_PER_LIST.saturating_mul(lists.try_into().unwrap_or(u32::MAX)))
+    }
 }
 
 /// What is read for the Job that a CronJob's page shows.
@@ -53,14 +74,29 @@ impl EvidenceCache {
             jobs: Reads::new(tasks),
             logs: Reads::new(tasks),
             outputs: Arc::default(),
+            overview_lists: Arc::default(),
         }
+    }
+
+    /// How often the Pods and events of the overview are read.
+    pub(super) fn overview_interval(&self) -> Duration {
+        self.overview_lists.interval()
     }
 
     /// The evidence for the overview. It covers only the CronJobs whose run history does not store the causes already.
     pub(super) fn of_all(&self, app: Arc<App>) -> Arc<Read<Evidence>> {
-        self.overview.get(app.options.clock.mono(), (), "", async move {
+        self.read_causes(app.options.clock.mono(), async move {
             let as_of = AsOf { now: app.options.now(), local: app.options.local };
             Evidence::read_many(&app.options.client, &all_snapshots(&app), as_of).await
+        })
+    }
+
+    fn read_causes(&self, now: Instant, fetch: impl Future<Output = Evidence> + Send + 'static) -> Arc<Read<Evidence>> {
+        let lists = self.overview_lists.clone();
+        self.overview.get(now, (), "", self.overview_interval(), async move {
+            let evidence = fetch.await;
+            lists.for_causes.store(evidence.lists, Ordering::Relaxed);
+            evidence
         })
     }
 
@@ -69,9 +105,18 @@ impl EvidenceCache {
         let wanted = Vec::from_iter(problems.iter().map(|problem| Problem::clone(problem)));
         problems.into_iter().for_each(|problem| self.outputs.fill(problem, &mask));
         let (outputs, client, now) = (self.outputs.clone(), Client { mask, ..options.client.clone() }, options.now());
-        // It ends before it is forgotten, so that no two run at once.
-        let read = async move { _ = timeout(FORGET_AFTER / 2, outputs.read(&client, &wanted, now)).await };
-        self.logs.get(options.clock.mono(), (), "", read);
+        self.read_logs(options.clock.mono(), async move {
+            let lists = outputs.lists_needed(&wanted);
+            let _late = timeout(LOGS_WITHIN, outputs.read(&client, &wanted, now)).await;
+            lists
+        });
+    }
+
+    /// `fetch` returns the number of its lists.
+    fn read_logs(&self, now: Instant, fetch: impl Future<Output = usize> + Send + 'static) {
+        let lists = self.overview_lists.clone();
+        let read = async move { lists.for_logs.store(fetch.await, Ordering::Relaxed) };
+        self.logs.get(now, (), "", self.overview_interval(), read);
     }
 
     pub(super) fn of_cronjob(&self, app: &Arc<App>, snapshot: &CronJobSnapshot) -> Arc<Read<Evidence>> {
@@ -84,7 +129,7 @@ impl EvidenceCache {
             evidence.find_outdated_jobs(&client, &owned_snapshot, now).await;
             evidence
         };
-        self.cronjobs.get(options.clock.mono(), cronjob.uid.clone(), &cronjob.resource_version, read)
+        self.cronjobs.get(options.clock.mono(), cronjob.uid.clone(), &cronjob.resource_version, REFRESH_AFTER, read)
     }
 
     pub(super) fn of_job(
@@ -95,7 +140,7 @@ impl EvidenceCache {
     ) -> Arc<Read<JobEvidence>> {
         let (client, cronjob, owned_job) = (options.client.clone(), snapshot.cronjob.clone(), job.clone());
         let now = options.now();
-        self.jobs.get(options.clock.mono(), job.uid.clone(), &job.resource_version, async move {
+        self.jobs.get(options.clock.mono(), job.uid.clone(), &job.resource_version, REFRESH_AFTER, async move {
             let (evidence, pods) = futures::join!(
                 Evidence::read_job(&client, &cronjob, &owned_job, now),
                 Pods::read(&client, &cronjob, &owned_job)
@@ -111,8 +156,14 @@ fn all_snapshots(app: &App) -> Vec<CronJobSnapshot> {
 
 /// The latest read for each key.
 struct Reads<K, T> {
-    by_key: Mutex<HashMap<K, Arc<Read<T>>>>,
+    by_key: Mutex<HashMap<K, Entry<T>>>,
     tasks: Tasks,
+}
+
+struct Entry<T> {
+    read: Arc<Read<T>>,
+    /// When a page last asked for it.
+    asked: Instant,
 }
 
 /// One background read, which is in flight or has finished.
@@ -130,26 +181,30 @@ impl<K: Eq + Hash, T: Send + Sync + 'static> Reads<K, T> {
         Self { by_key: Mutex::default(), tasks: tasks.clone() }
     }
 
-    /// Returns the read for `key` if it is in flight, or if it is recent and was made at this resource `version`.
-    /// Otherwise it spawns `fetch` and returns that new read.
+    /// Returns the read for `key` if it is in flight, or if it began less than `interval` ago and at this resource
+    /// `version`. Otherwise it spawns `fetch` and returns that new read.
     fn get(
         &self,
         now: Instant,
         key: K,
         version: &str,
+        interval: Duration,
         fetch: impl Future<Output = T> + Send + 'static,
     ) -> Arc<Read<T>> {
-        let mut reads = self.by_key.lock();
-        reads.retain(|_, read| now < read.started + FORGET_AFTER);
-        let last = reads.get(&key);
-        let previous = last.and_then(|read| read.result.get().cloned());
-        if let Some(read) = last
-            && (previous.is_none() || (*read.version == *version && now < read.started + REFRESH_AFTER))
-        {
-            return read.clone();
+        let is_in_flight = |read: &Read<T>| read.result.get().is_none();
+        let is_recent = |read: &Read<T>| now < read.started + interval;
+        let mut entries = self.by_key.lock();
+        entries.retain(|_, Entry { read, asked }| is_in_flight(read) || is_recent(read) || now < *asked + FORGET_AFTER);
+        let mut previous = None;
+        if let Some(Entry { read, asked }) = entries.get_mut(&key) {
+            *asked = now;
+            if is_in_flight(read) || *read.version == *version && is_recent(read) {
+                return read.clone();
+            }
+            previous = read.result.get().cloned();
         }
         let read = Arc::new(Read { started: now, version: version.into(), previous, result: SetOnce::new() });
-        reads.insert(key, read.clone());
+        entries.insert(key, Entry { read: read.clone(), asked: now });
         let pending = read.clone();
         self.tasks.spawn(async move { pending.result.set(Arc::new(fetch.await)) });
         read
@@ -168,3 +223,6 @@ impl<T> Read<T> {
         self.result.wait().await.clone()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use askama::Template;
 use axum::response::Response;
@@ -19,7 +20,7 @@ use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
 use crate::query::{
-    AsOf, CauseGroup, CronJobSnapshot, CronJobSummary, Evidence, PastDays, group_by_cause, starts_per_minute,
+    AsOf, CauseGroup, CronJobSnapshot, CronJobSummary, Evidence, PastDays, group_by_cause, starts_per_minute, text,
 };
 use crate::schedule::Zone;
 
@@ -93,6 +94,7 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
     for failure in &evidence.failures {
         frame.notices.push(Notice { title: "Causes may be missing.".to_owned(), text: failure.clone(), error: None });
     }
+    frame.notices.extend(age_notice(app.evidence.overview_interval()));
     let patterns = app.cache.patterns().clone();
     if has_token && let Some(text) = patterns.warning.filter(|_| all.iter().any(|row| row.summary.problem.is_some())) {
         frame.notices.push(Notice { title: "Masking:".to_owned(), text, error: None });
@@ -153,6 +155,20 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
         has_token,
     };
     respond(StatusCode::OK, &page)
+}
+
+/// Says how old the causes can be, if Pods and events are read less than once a minute.
+fn age_notice(interval: Duration) -> Option<Notice> {
+    if interval <= Duration::from_secs(60) {
+        return None;
+    }
+    let age = text::duration(interval.as_secs().try_into().unwrap_or(i64::MAX));
+    Some(Notice {
+        title: format!("Pods and events are read every {age},"),
+        text: "because many runs need them. A CronJob's own page is more recent. Use -n to choose fewer namespaces."
+            .to_owned(),
+        error: None,
+    })
 }
 
 /// The chart of the past 30 days, summed over those `rows` that have a run history.

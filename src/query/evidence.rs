@@ -44,6 +44,8 @@ pub(crate) struct Evidence {
     events: FxHashMap<Uid, Vec<Arc<StoredEvent>>>,
     /// The Pods by the uid of their Job, oldest first. A Job has an entry if its Pods could be read.
     pods: FxHashMap<Uid, Vec<Arc<PodAttempt>>>,
+    /// Those of the Jobs in `pods` that had no ready Pod, if the evidence may be kept for minutes.
+    unready_jobs: FxHashSet<Uid>,
     /// At most one for each Job.
     pub(crate) logs: Vec<LogEnd>,
     pub(super) outdated_jobs: Option<OutdatedJobs>,
@@ -53,12 +55,14 @@ pub(crate) struct Evidence {
     pub(crate) queues: Arc<Queues>,
     /// Messages about what could not be read.
     pub(crate) failures: Vec<String>,
+    /// How many lists [`Self::read_many`] has requested.
+    pub(crate) lists: usize,
 }
 
 impl Evidence {
     pub(crate) fn with_queues(queues: Arc<Queues>) -> Self {
-        let (events, pods) = Default::default();
-        Self { events, pods, logs: Vec::new(), outdated_jobs: None, jobs_run_by_us: None, queues, failures: Vec::new() }
+        let (events, pods, unready_jobs, logs, failures) = Default::default();
+        Self { events, pods, unready_jobs, logs, outdated_jobs: None, jobs_run_by_us: None, queues, failures, lists: 0 }
     }
 
     /// Reads the events of one CronJob, the Pods of its Jobs, and the events that may explain the Jobs that have not
@@ -196,12 +200,20 @@ impl Evidence {
 
     /// The Pods of `job`, oldest first.
     pub(crate) fn attempts(&self, job: &JobObject) -> &[Arc<PodAttempt>] {
-        self.pods.get(&job.uid).map_or(&[], Vec::as_slice)
+        self.pods_of(job).unwrap_or_default()
+    }
+
+    /// `None` if they were not read, or if the Job has since got past what kept them from being ready.
+    fn pods_of(&self, job: &JobObject) -> Option<&[Arc<PodAttempt>]> {
+        if job.state() == Some(JobState::Running) && self.unready_jobs.contains(&job.uid) {
+            return None;
+        }
+        self.pods.get(&job.uid).map(Vec::as_slice)
     }
 
     /// Whether the Pods of `job` have been read.
     pub(super) fn knows_pods_of(&self, job: &JobObject) -> bool {
-        self.pods.contains_key(&job.uid)
+        self.pods_of(job).is_some()
     }
 
     /// Whether `job` is known to have no Pods.

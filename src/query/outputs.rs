@@ -77,6 +77,11 @@ impl Outputs {
         stream::iter(batches).buffer_unordered(CONCURRENT_LISTS).collect().await
     }
 
+    /// How many lists of Pods [`Self::read`] would request.
+    pub(crate) fn lists_needed(&self, problems: &[Problem]) -> usize {
+        self.missing(problems).values().map(|jobs| jobs.len().div_ceil(JOBS_PER_LIST)).sum()
+    }
+
     fn missing<'a>(&self, problems: &'a [Problem]) -> BTreeMap<(Flavor, &'a str), Vec<&'a JobObject>> {
         let wanted: FxHashSet<&Uid> = problems.iter().filter_map(|it| it.job.as_ref()).map(|job| &job.uid).collect();
         let mut known = self.0.lock();

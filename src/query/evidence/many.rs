@@ -7,7 +7,7 @@ use futures::{StreamExt, stream};
 
 use super::{ADMISSIONS, CONCURRENT_LISTS, Evidence, FailedList, JOBS_PER_LIST, WARNINGS};
 use crate::client::Client;
-use crate::model::{ApiFailure, Flavor, JobObject};
+use crate::model::{ApiFailure, Flavor, JobObject, JobState};
 use crate::query::{AsOf, CronJobSnapshot};
 
 /// How many batches are read. Most namespaces need one.
@@ -20,6 +20,12 @@ struct Batch<'a> {
     jobs: Vec<&'a JobObject>,
     /// The field selector of each list of events.
     events: Vec<String>,
+}
+
+impl Batch<'_> {
+    fn lists(&self) -> usize {
+        usize::from(!self.jobs.is_empty()) + self.events.len()
+    }
 }
 
 /// The batches that could change the summaries of `snapshots`.
@@ -53,7 +59,12 @@ impl Evidence {
             reads.push(async move { (*namespace, Self::try_list(client, *flavor, namespace, jobs, events).await) });
         }
 
-        let mut evidence = Self::default();
+        let mut evidence = Self { lists: batches.iter().map(Batch::lists).sum(), ..Self::default() };
+        for job in batches.iter().flat_map(|batch| &batch.jobs) {
+            if job.state() != Some(JobState::Running) {
+                evidence.unready_jobs.insert(job.uid.clone());
+            }
+        }
         evidence.add_queues(snapshots);
         let step = client.progress.step("Reading Pods and events", Some(reads.len()));
         let mut parts = stream::iter(reads).buffered(CONCURRENT_LISTS);
@@ -104,5 +115,33 @@ fn describe(namespaces: &BTreeSet<&str>) -> String {
     match namespaces.first() {
         Some(only) if namespaces.len() == 1 => format!("namespace {only}"),
         _ => format!("{} namespaces", namespaces.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::diagnosis::PodAttempt;
+    use crate::model::{FailureKind, WallTime};
+
+    #[test]
+    fn the_obstacle_of_an_earlier_read_ends_once_the_job_has_a_ready_pod() {
+        let job = |ready: u32| {
+            let job = json!({"metadata": {"uid": "job"}, "status": {"active": 1, "ready": ready}});
+            JobObject::decode(Flavor::Kubernetes, &job.to_string()).unwrap()
+        };
+        let container = json!({"name": "main", "state": {"waiting": {"reason": "ErrImagePull"}}});
+        let pod = json!({"status": {"phase": "Pending", "containerStatuses": [container]}});
+        let pod = PodAttempt::decode(&pod.to_string(), &Default::default()).unwrap();
+        let mut evidence = Evidence::default();
+        evidence.add_pods(&job(0).uid, vec![Arc::new(pod)]);
+        evidence.unready_jobs.insert(job(0).uid.clone());
+
+        let cause = |job: &JobObject| evidence.findings(job, WallTime::UNIX_EPOCH).cause.map(|cause| cause.kind);
+        assert_eq!((cause(&job(0)), cause(&job(1))), (Some(FailureKind::ImagePull), None));
     }
 }
