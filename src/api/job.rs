@@ -259,6 +259,7 @@ impl StatusSummary {
                 None => JobState::NoPod,
             },
             failed_pods: count(&status.failed),
+            has_backoff_limit: true,
             condition: condition
                 .map(|condition| reason_and_message(&condition.kind, &condition.reason, &condition.message)),
             since: condition.and_then(|condition| condition.last_transition_time).map(|time| time.0),
@@ -304,6 +305,7 @@ impl StatusSummary {
                 None => JobState::NoPod,
             },
             failed_pods: count(&status.failed),
+            has_backoff_limit: false,
             condition: phase.map(|phase| reason_and_message(phase, &state.reason, &state.message)),
             since: phase.and(state.last_transition_time).map(|time| time.0),
             completed: Box::default(),

@@ -12,7 +12,7 @@ use super::event::{CONTAINER_REASONS, SCHEDULING_REASONS, SETUP_REASONS};
 use super::probe::Probe;
 use super::sidecar::Lingering;
 use super::status::PodView;
-use super::{Instance, StoredEvent, text};
+use super::{CrashLoop, Instance, StoredEvent, text};
 use crate::api::DecodeError;
 use crate::api::pod::WirePod;
 use crate::mask::Mask;
@@ -61,6 +61,7 @@ pub(crate) struct PodAttempt {
     last_obstacle: Option<FailureKind>,
     /// How often it has failed.
     pub(crate) failures: u32,
+    pub(crate) crash_loop: Option<Box<CrashLoop>>,
     pub(super) problem: Option<Box<PodProblem>>,
     /// The first failure that matters even if the Pod succeeds. It is kept here because the kubelet clears the
     /// `lastState` of a container that has succeeded.
@@ -163,6 +164,7 @@ impl PodAttempt {
             since: view.last_progress(),
             last_obstacle,
             failures: view.failures(),
+            crash_loop: if has_ended { None } else { view.crash_loop().map(|(_, found)| Box::new(found)) },
             problem,
             survived_failure,
             lingering: Lingering::of(view).map(Box::new),
@@ -215,6 +217,12 @@ impl PodAttempt {
     pub(crate) fn running_since(&self) -> Option<WallTime> {
         let (_, since) = self.running.as_ref()?;
         *since
+    }
+
+    /// Since when its containers have been running without a failure, if any is running.
+    pub(crate) fn working_since(&self) -> Option<WallTime> {
+        let started = self.newest_start?;
+        (Some(started) >= self.failed_at()).then_some(started)
     }
 
     /// The kind of problem that its status shows, without considering events.

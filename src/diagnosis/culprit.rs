@@ -11,7 +11,7 @@ use super::status::SKEW;
 use crate::model::{Diagnosis, FailureKind, JobProgress, Member, PodFailureAction, PodFailureRule, WallTime, later_of};
 
 /// A retry that has run this long counts as having recovered from the failure before it.
-const RECOVERED_AFTER: TimeDelta = TimeDelta::minutes(1);
+pub(super) const RECOVERED_AFTER: TimeDelta = TimeDelta::minutes(1);
 
 pub(super) struct Culprit<'a> {
     /// The last attempt of the index or task that failed first.

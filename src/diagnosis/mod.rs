@@ -6,6 +6,7 @@
 //! finishing without failing it, such as an image that cannot be pulled.
 
 mod attempt;
+mod crash_loop;
 mod culprit;
 mod event;
 mod former;
@@ -14,6 +15,7 @@ mod log;
 mod output;
 mod probe;
 mod record;
+mod retry;
 mod sidecar;
 mod status;
 mod text;
@@ -21,9 +23,11 @@ mod text;
 use std::sync::Arc;
 
 pub(crate) use self::attempt::{PodAttempt, PodStage};
+pub(crate) use self::crash_loop::CrashLoop;
 pub(crate) use self::former::FormerPods;
 pub(crate) use self::kubelet::log_error;
 pub(crate) use self::log::{FailedContainer, Instance, LogEnd};
+pub(crate) use self::retry::Retry;
 pub(crate) use self::sidecar::{DEFAULT_CONTAINER, is_known_sidecar};
 pub(crate) use crate::model::StoredEvent;
 use crate::model::{CauseDetail, Diagnosis, FailureKind, JobObject, JobProgress, JobState, WallTime};

@@ -131,6 +131,7 @@ impl<'a> PodView<'a> {
         }
         self.statuses()
             .find_map(|status| self.waiting(status))
+            .or_else(|| self.termination(self.crash_loop().into_iter().map(|(status, _)| status)))
             .or_else(|| self.termination(self.workers()))
             .or_else(|| self.scheduling())
             .or_else(|| self.failing_sidecar())
@@ -201,7 +202,7 @@ impl<'a> PodView<'a> {
     }
 
     /// All containers except the native sidecars, which the kubelet kills when the others have ended.
-    fn workers(&self) -> impl Iterator<Item = &ContainerStatus> {
+    pub(super) fn workers(&self) -> impl Iterator<Item = &ContainerStatus> {
         self.statuses().filter(|status| !self.pod.is_sidecar(status))
     }
 
@@ -348,7 +349,7 @@ impl<'a> PodView<'a> {
     }
 
     /// The state in which the container last failed, unless it has succeeded since.
-    fn last_failure<'b>(&self, status: &'b ContainerStatus) -> Option<&'b Detail> {
+    pub(super) fn last_failure<'b>(&self, status: &'b ContainerStatus) -> Option<&'b Detail> {
         if let Some(end) = &status.state.terminated
             && !self.was_stopped(end)
         {
@@ -437,11 +438,14 @@ impl<'a> PodView<'a> {
 
     /// The failure of a native sidecar. That matters only while it keeps the main containers from starting.
     fn failing_sidecar(&self) -> Option<PodProblem> {
+        self.termination(self.awaited_init_containers().filter(|init| init.state.waiting.is_some()))
+    }
+
+    /// The init containers including the native sidecars, as long as all main containers are waiting.
+    pub(super) fn awaited_init_containers(&self) -> impl Iterator<Item = &ContainerStatus> {
         let status = &self.pod.status;
-        if !status.container_statuses.iter().all(|main| main.state.waiting.is_some()) {
-            return None;
-        }
-        self.termination(status.init_container_statuses.iter().filter(|init| init.state.waiting.is_some()))
+        let are_awaited = status.container_statuses.iter().all(|main| main.state.waiting.is_some());
+        status.init_container_statuses.iter().filter(move |_| are_awaited)
     }
 }
 

@@ -37,6 +37,7 @@ fn job(reason: Option<&str>) -> JobObject {
         since: None,
         state: if reason.is_some() { JobState::Failed } else { JobState::NoPod },
         failed_pods: 0,
+        has_backoff_limit: true,
         completed: "".into(),
         containers: "".into(),
         rules: [].into(),

@@ -1,8 +1,10 @@
 //! Decides whether the active Jobs of a CronJob make progress.
 //!
 //! An active run has up to three time limits: for its Pods to start, for them to terminate, and for the whole run. It
-//! is stuck once it passes one of them. An *obstacle* is a diagnosed cause that keeps a Job from finishing without
-//! failing it, such as an image that cannot be pulled.
+//! is stuck once it passes one of them, or while it is in a crash loop. An *obstacle* is a diagnosed cause that keeps a
+//! Job from finishing without failing it, such as an image that cannot be pulled.
+
+mod crash_loop;
 
 use std::sync::Arc;
 
@@ -181,7 +183,8 @@ impl Facts<'_> {
             timer.has_passed(queued.until);
             return None;
         }
-        let limits = [self.start_limit(active), Self::stop_limit(active), self.run_limit(active)];
+        let crash_loop = self.crash_loop_limit(active, timer);
+        let limits = [crash_loop, self.start_limit(active), Self::stop_limit(active), self.run_limit(active)];
         limits.into_iter().flatten().find(|limit| self.is_stuck_after(limit.end, timer))
     }
 

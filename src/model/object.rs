@@ -51,6 +51,9 @@ pub(crate) struct JobObject {
 pub(crate) struct JobProgress {
     pub(crate) state: JobState,
     pub(crate) failed_pods: u32,
+    /// Whether its failed Pods are replaced, and its containers restarted, up to a limit that fails the Job. A Volcano
+    /// Job does neither without a policy, and its containers restart for ever.
+    pub(crate) has_backoff_limit: bool,
     /// The reason and the message of the condition behind `state`.
     pub(crate) condition: Option<(Box<str>, Box<str>)>,
     /// When that condition began.
@@ -144,6 +147,11 @@ impl JobObject {
     /// Whether it starts no further attempt, because it has failed, is aborted or is being deleted.
     pub(crate) fn has_given_up(&self) -> bool {
         self.deleting || matches!(self.state(), Some(JobState::Failed | JobState::Aborted))
+    }
+
+    /// Whether it is unfinished, and no number of container restarts would fail it.
+    pub(crate) fn can_crash_for_ever(&self) -> bool {
+        self.finish.is_none() && self.progress.as_ref().is_some_and(|progress| !progress.has_backoff_limit)
     }
 
     /// Whether it waits in a Volcano queue, or for Volcano to create its Pods.

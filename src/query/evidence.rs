@@ -242,7 +242,7 @@ impl Evidence {
 }
 
 impl CronJobSnapshot {
-    /// Whether Pods or events could change its summary.
+    /// Whether it shows a problem or a delay that Pods or events could explain.
     pub(crate) fn needs_evidence(&self, as_of: AsOf) -> bool {
         self.unexplained_jobs(as_of.now).next().is_some() || self.may_be_rejected(as_of)
     }
@@ -269,6 +269,14 @@ impl CronJobSnapshot {
         let scheduled = self.unexplained_failed_job(|job| job.scheduled_time.is_some());
         let manual = self.unexplained_failed_job(|_| true).filter(|job| job.scheduled_time.is_none());
         [slow, stranded, scheduled, manual].into_iter().flatten()
+    }
+
+    /// The Jobs that count as running even while their containers crash, which only their Pods show.
+    fn possibly_crashing_jobs(&self, now: WallTime) -> impl Iterator<Item = &JobObject> {
+        let jobs = self.jobs.iter().flatten().map(|job| &**job);
+        jobs.filter(move |job| {
+            job.can_crash_for_ever() && job.state() == Some(JobState::Running) && is_past_start(job, now)
+        })
     }
 
     /// What a command assumes: the controller that runs a CronJob also runs its Jobs, or else stores them as stuck.
@@ -308,7 +316,11 @@ impl CronJobSnapshot {
 fn is_slow_to_start(job: &JobObject, now: WallTime) -> bool {
     let has_no_ready_pod =
         job.is_queued() || matches!(job.state(), Some(JobState::NoPod | JobState::NotReady | JobState::Aborted));
-    has_no_ready_pod && job.creation_time.is_some_and(|created| created + READY_WITHIN <= now)
+    has_no_ready_pod && is_past_start(job, now)
+}
+
+fn is_past_start(job: &JobObject, now: WallTime) -> bool {
+    job.creation_time.is_some_and(|created| created + READY_WITHIN <= now)
 }
 
 async fn read_events(

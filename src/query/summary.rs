@@ -7,6 +7,7 @@ use super::analysis::Analysis;
 use super::problem::ERROR_LINE_BYTES;
 use super::{AsOf, Controller, CronJobSnapshot, CronJobSummary, Evidence, Run, job_queue, recorded};
 use crate::api::wire;
+use crate::diagnosis::Retry;
 use crate::health::{Active, Assessment, Facts, assess};
 use crate::model::{JobObject, WallTime, best_line};
 
@@ -57,10 +58,10 @@ impl Analysis<'_> {
 
     /// The kind of failure after which the Job of the active `run` tries again.
     fn retry_cause(&self, run: &Run) -> Option<&'static str> {
-        if run.cause.as_ref()?.kind.is_obstacle() || self.snapshot.job_of(run)?.has_given_up() {
-            return None;
-        }
-        run.cause_kind()
+        let kind = run.cause_kind()?;
+        let job = self.snapshot.job_of(run).filter(|job| !job.has_given_up())?;
+        let retry = self.evidence.findings(job, self.now).retry(self.evidence.attempts(job), self.now)?;
+        (retry == Retry::Expected).then_some(kind)
     }
 
     fn stored_line(&self, assessment: &Assessment) -> Option<String> {

@@ -28,15 +28,33 @@ impl Batch<'_> {
     }
 }
 
-/// The batches that could change the summaries of `snapshots`.
+/// The Jobs of one API and namespace whose Pods are wanted.
+#[derive(Default)]
+struct Wanted<'a> {
+    jobs: Vec<&'a JobObject>,
+    /// Whether a CronJob there shows a problem or a delay even without Pods.
+    has_symptom: bool,
+}
+
+/// The batches that could change the summaries of `snapshots`. The namespaces that seem healthy come last, so that they
+/// displace no cause of a known problem.
 fn batches(snapshots: &[CronJobSnapshot], as_of: AsOf) -> Vec<Batch<'_>> {
-    let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
-    for snapshot in snapshots.iter().filter(|snapshot| snapshot.needs_evidence(as_of)) {
-        let jobs = by_namespace.entry((snapshot.cronjob.flavor, &*snapshot.cronjob.key.namespace)).or_default();
-        jobs.extend(snapshot.unexplained_jobs(as_of.now));
+    let mut by_namespace = BTreeMap::<_, Wanted<'_>>::new();
+    for snapshot in snapshots {
+        let has_symptom = snapshot.needs_evidence(as_of);
+        let jobs =
+            Vec::from_iter(snapshot.unexplained_jobs(as_of.now).chain(snapshot.possibly_crashing_jobs(as_of.now)));
+        if has_symptom || !jobs.is_empty() {
+            let wanted = by_namespace.entry((snapshot.cronjob.flavor, &*snapshot.cronjob.key.namespace)).or_default();
+            wanted.jobs.extend(jobs);
+            wanted.has_symptom |= has_symptom;
+        }
     }
+    let mut by_namespace = Vec::from_iter(by_namespace);
+    by_namespace.sort_by_key(|(_, wanted)| !wanted.has_symptom);
+
     let mut batches = Vec::new();
-    for ((flavor, namespace), jobs) in by_namespace {
+    for ((flavor, namespace), Wanted { jobs, .. }) in by_namespace {
         let mut events = vec![WARNINGS.to_owned()];
         if jobs.iter().any(|job| job.is_queued()) {
             events.push(ADMISSIONS.to_owned());
@@ -127,6 +145,23 @@ mod tests {
     use super::*;
     use crate::diagnosis::PodAttempt;
     use crate::model::{FailureKind, WallTime};
+    use crate::query::CronJobRecord;
+    use crate::schedule::Zone;
+
+    #[test]
+    fn a_volcano_job_that_seems_healthy_does_not_displace_one_that_has_failed() {
+        let snapshot = |(namespace, phase)| {
+            let metadata = json!({"namespace": namespace, "name": "c", "creationTimestamp": "2026-03-01T08:00:00Z"});
+            let cronjob = json!({"metadata": metadata, "spec": {"schedule": "0 7 * * *"}}).to_string();
+            let job = json!({"metadata": metadata, "status": {"state": {"phase": phase}}}).to_string();
+            let cronjob = Arc::new(CronJobRecord::decode(Flavor::Volcano, &cronjob).unwrap());
+            let jobs = Some(vec![Arc::new(JobObject::decode(Flavor::Volcano, &job).unwrap())]);
+            CronJobSnapshot { cronjob, jobs, calendar: None, leader: None, neighbours: None }
+        };
+        let snapshots = [("a", "Running"), ("b", "Completed"), ("c", "Failed")].map(snapshot);
+        let as_of = AsOf { now: "2026-03-01T09:00:00Z".parse().unwrap(), local: Zone::UTC };
+        assert_eq!(Vec::from_iter(batches(&snapshots, as_of).iter().map(|batch| batch.namespace)), ["c", "a"]);
+    }
 
     #[test]
     fn the_obstacle_of_an_earlier_read_ends_once_the_job_has_a_ready_pod() {

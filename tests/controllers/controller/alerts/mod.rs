@@ -4,6 +4,7 @@ mod behind;
 mod causes;
 mod classics;
 mod clocks;
+mod crash_loops;
 mod delivery;
 mod evidence;
 mod false_green;
