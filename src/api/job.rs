@@ -269,6 +269,7 @@ impl StatusSummary {
                 .filter(|_| count(&status.failed) > 0)
                 .unwrap_or_default()
                 .into(),
+            failed_indexes: status.failed_indexes.as_str().unwrap_or_default().into(),
             containers: Box::default(),
             rules: Box::default(),
             managed_by: None,
@@ -309,6 +310,7 @@ impl StatusSummary {
             condition: phase.map(|phase| reason_and_message(phase, &state.reason, &state.message)),
             since: phase.and(state.last_transition_time).map(|time| time.0),
             completed: Box::default(),
+            failed_indexes: Box::default(),
             containers: Box::default(),
             rules: Box::default(),
             managed_by: None,

@@ -77,7 +77,7 @@ pub(crate) struct Spec {
 pub(crate) struct Container {
     pub(crate) name: Box<str>,
     pub(crate) image: Option<Box<str>>,
-    restart_policy: Option<Box<str>>,
+    pub(crate) restart_policy: Option<Box<str>>,
     #[serde(deserialize_with = "or_default")]
     pub(crate) resources: Resources,
     pub(crate) liveness_probe: Option<Probe>,

@@ -61,6 +61,8 @@ pub(crate) struct PodAttempt {
     last_obstacle: Option<FailureKind>,
     /// How often it has failed.
     pub(crate) failures: u32,
+    /// Whether the kubelet starts the container of `problem` again, or has done so.
+    pub(super) restarts_failed_container: bool,
     pub(crate) crash_loop: Option<Box<CrashLoop>>,
     pub(super) problem: Option<Box<PodProblem>>,
     /// The first failure that matters even if the Pod succeeds. It is kept here because the kubelet clears the
@@ -141,6 +143,8 @@ impl PodAttempt {
         let diagnosis = problem.as_ref().map(|problem| &problem.diagnosis);
         let survived_failure = diagnosis.filter(|diagnosis| diagnosis.matters_if_survived()).cloned().map(Box::new);
         let last_obstacle = diagnosis.map(|diagnosis| diagnosis.kind).filter(|kind| kind.is_obstacle());
+        let failed_container = diagnosis.and_then(|diagnosis| diagnosis.container.as_deref());
+        let restarts_failed_container = !has_ended && failed_container.is_some_and(|name| view.is_restarted(name));
         Self {
             pod: metadata.key(),
             uid,
@@ -164,6 +168,7 @@ impl PodAttempt {
             since: view.last_progress(),
             last_obstacle,
             failures: view.failures(),
+            restarts_failed_container,
             crash_loop: if has_ended { None } else { view.crash_loop().map(|(_, found)| Box::new(found)) },
             problem,
             survived_failure,

@@ -191,7 +191,7 @@ impl<'a> PodView<'a> {
     }
 
     /// The statuses of all containers, those of the init containers first.
-    fn statuses(&self) -> impl Iterator<Item = &'a ContainerStatus> + use<'a> {
+    pub(super) fn statuses(&self) -> impl Iterator<Item = &'a ContainerStatus> + use<'a> {
         self.pod.status.init_container_statuses.iter().chain(&self.pod.status.container_statuses)
     }
 
@@ -206,7 +206,7 @@ impl<'a> PodView<'a> {
         self.statuses().filter(|status| !self.pod.is_sidecar(status))
     }
 
-    fn container(&self, name: &str) -> Option<&Container> {
+    pub(super) fn container(&self, name: &str) -> Option<&Container> {
         self.pod.spec.init_containers.iter().chain(&self.pod.spec.containers).find(|container| *container.name == *name)
     }
 

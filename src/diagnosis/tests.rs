@@ -39,6 +39,7 @@ fn job(reason: Option<&str>) -> JobObject {
         failed_pods: 0,
         has_backoff_limit: true,
         completed: "".into(),
+        failed_indexes: "".into(),
         containers: "".into(),
         rules: [].into(),
         managed_by: None,

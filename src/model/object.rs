@@ -60,6 +60,8 @@ pub(crate) struct JobProgress {
     pub(crate) since: Option<WallTime>,
     /// `status.completedIndexes`, such as `1,3-5`. It is kept only once a Pod has failed.
     pub(crate) completed: Box<str>,
+    /// `status.failedIndexes`, in the same form.
+    pub(crate) failed_indexes: Box<str>,
     /// The container names in the Job's Pod templates, separated by spaces. They are kept only once it has Pods.
     pub(crate) containers: Box<str>,
     /// The rules of the Job's `podFailurePolicy`. They too are kept only once it has Pods.
@@ -83,15 +85,23 @@ impl JobProgress {
 
     /// Returns a function that tests whether an index has succeeded.
     pub(crate) fn completed_indexes(&self) -> impl Fn(u32) -> bool + use<> {
-        let range = |part: &str| {
-            let (first, last) = part.split_once('-').unwrap_or((part, part));
-            first.parse::<u32>().ok().zip(last.parse::<u32>().ok())
-        };
-        let ranges = Vec::from_iter(self.completed.split(',').filter_map(range));
-        move |index| {
-            ranges.get(ranges.partition_point(|(_, last)| *last < index)).is_some_and(|(first, _)| *first <= index)
-        }
+        index_set(&self.completed)
     }
+
+    /// Whether a failed Pod with this completion `index` is replaced, unless the whole Job fails.
+    pub(crate) fn replaces_failed_pod(&self, index: Option<u32>) -> bool {
+        self.has_backoff_limit && !index.is_some_and(index_set(&self.failed_indexes))
+    }
+}
+
+/// Returns a function that tests whether `indexes`, such as `1,3-5`, has an index.
+fn index_set(indexes: &str) -> impl Fn(u32) -> bool + use<> {
+    let range = |part: &str| {
+        let (first, last) = part.split_once('-').unwrap_or((part, part));
+        first.parse::<u32>().ok().zip(last.parse::<u32>().ok())
+    };
+    let ranges = Vec::from_iter(indexes.split(',').filter_map(range));
+    move |index| ranges.get(ranges.partition_point(|(_, last)| *last < index)).is_some_and(|(first, _)| *first <= index)
 }
 
 /// The state of a Job that has not succeeded.

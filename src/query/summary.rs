@@ -17,6 +17,14 @@ impl CronJobSnapshot {
     }
 }
 
+impl CronJobSummary {
+    /// Why the last attempt of an active Job has failed, such as `OOMKilled (retrying)`.
+    pub(crate) fn attempt_cause(&self) -> Option<String> {
+        let (kind, retry) = self.failed_attempt?;
+        Some(if retry == Retry::Expected { format!("{kind} (retrying)") } else { kind.to_owned() })
+    }
+}
+
 impl Analysis<'_> {
     pub(super) fn summary(&self, next_run: Option<WallTime>) -> CronJobSummary {
         let cronjob = &self.cronjob;
@@ -42,7 +50,7 @@ impl Analysis<'_> {
             observed: self.snapshot.is_observed(),
             health: assessment.health(),
             cause: assessment.shown.as_ref().and_then(|reason| reason.cause.clone()),
-            retry_cause: self.running().find_map(|run| self.retry_cause(run)),
+            failed_attempt: self.running().find_map(|run| self.failed_attempt(run)),
             stored_line: self.stored_line(&assessment),
             problem,
             message: assessment.shown.map(|reason| reason.message),
@@ -56,12 +64,11 @@ impl Analysis<'_> {
         }
     }
 
-    /// The kind of failure after which the Job of the active `run` tries again.
-    fn retry_cause(&self, run: &Run) -> Option<&'static str> {
-        let kind = run.cause_kind()?;
-        let job = self.snapshot.job_of(run).filter(|job| !job.has_given_up())?;
-        let retry = self.evidence.findings(job, self.now).retry(self.evidence.attempts(job), self.now)?;
-        (retry == Retry::Expected).then_some(kind)
+    /// The kind of failure that the Job of the active `run` has not got over, and what follows it.
+    fn failed_attempt(&self, run: &Run) -> Option<(&'static str, Retry)> {
+        let (kind, job) = (run.cause_kind()?, self.snapshot.job_of(run)?);
+        let retry = self.evidence.findings(job, self.now).retry(job, self.evidence.attempts(job), self.now)?;
+        (retry != Retry::Recovered).then_some((kind, retry))
     }
 
     fn stored_line(&self, assessment: &Assessment) -> Option<String> {

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::{Link, PastDays, Problem};
 use crate::client::Controller;
+use crate::diagnosis::Retry;
 use crate::health::{Run, display_as_serialized};
 use crate::model::{Health, WallTime};
 
@@ -27,9 +28,9 @@ pub(crate) struct CronJobSummary {
     /// The diagnosis behind `message` in one word, such as `OOMKilled`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cause: Option<String>,
-    /// Why the last attempt of an active Job has failed, in one word, if that Job tries again.
+    /// Why the last attempt of an active Job has failed, in one word, and what follows.
     #[serde(skip)]
-    pub(crate) retry_cause: Option<&'static str>,
+    pub(super) failed_attempt: Option<(&'static str, Retry)>,
     /// Why it is not healthy.
     pub(crate) message: Option<String>,
     /// If it is unhealthy, the line of the stored output that most likely names the cause.

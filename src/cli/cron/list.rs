@@ -102,7 +102,7 @@ impl Row {
         if let Some(kind) = failed.and_then(Run::cause_kind) {
             return Some(kind.to_owned());
         }
-        summary.retry_cause.map(|kind| format!("{kind} (retrying)"))
+        summary.attempt_cause()
     }
 
     /// Whether the last run is waiting for a pool or another CronJob. Only the column MESSAGE can show which.

@@ -14,6 +14,17 @@ struct Task {
 }
 
 impl Task {
+    /// Its Job has no ready Pod.
+    async fn of_kubernetes() -> Self {
+        let cluster = Cluster::start().await;
+        let mut job = active_job(&cluster).await;
+        job["status"]["active"] = 1.into();
+        job["spec"]["template"]["spec"]["containers"] = containers_of_template();
+        let task = Self { cluster, job };
+        task.store(&task.job);
+        task
+    }
+
     /// Its Job is `Running`.
     async fn of_volcano() -> Self {
         let cluster = Cluster::start().await;
@@ -112,4 +123,33 @@ async fn the_container_in_the_crash_loop_is_the_cause_although_another_has_faile
     oom_killed["terminated"]["reason"] = "OOMKilled".into();
     let containers = [container("upload", 1, running_for(99), oom_killed), backing_off(6)];
     task.assert_lists("OnFailure", "Running", &containers, ("Blocked", "Error")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failure_beside_a_running_container_is_retried_only_if_the_kubelet_restarts_it() {
+    let task = Task::of_kubernetes().await;
+    let containers = [container("work", 0, crashed(30), json!({})), container("upload", 0, running_for(29), json!({}))];
+    task.assert_lists("Never", "Running", &containers, ("Healthy", "Error")).await;
+    let containers = [container("work", 3, crashed(0), crashed(1)), containers[1].clone()];
+    task.assert_lists("OnFailure", "Running", &containers, ("Healthy", "Error (retrying)")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kubernetes_replaces_a_failed_pod_and_volcano_does_not() {
+    let work = [container("work", 0, crashed(1), json!({}))];
+    Task::of_kubernetes().await.assert_lists("Never", "Failed", &work, ("Healthy", "Error (retrying)")).await;
+    Task::of_volcano().await.assert_lists("Never", "Failed", &work, ("Healthy", "Error")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_that_has_reached_its_backoff_limit_is_not_retried() {
+    let mut task = Task::of_kubernetes().await;
+    let mut pod = task.cluster.put_pod(&task.job, "p", json!({})).await;
+    pod["metadata"]["annotations"] = json!({"batch.kubernetes.io/job-completion-index": "4"});
+    task.store(&pod);
+    for (failed_indexes, cause) in [("1", "Error (retrying)"), ("1,3-5", "Error")] {
+        task.job["status"]["failedIndexes"] = failed_indexes.into();
+        task.store(&task.job);
+        task.assert_lists("Never", "Failed", &[container("work", 0, crashed(1), json!({}))], ("Healthy", cause)).await;
+    }
 }
