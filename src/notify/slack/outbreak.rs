@@ -1,8 +1,8 @@
 //! One *outbreak*: the CronJobs whose problems are alike, and when Slack hears more about them.
 //!
-//! The news of a member waits until it is *released*. In a small outbreak that happens at once. A large one has one
-//! clock, its last post. Its first few causes, its first end and the news that it is twice as large as ever never wait
-//! for that. Nor do [`Swings`], as long as their budget lasts.
+//! The news of a member waits until it is *released*. In a small outbreak that happens at once. In a large one it waits
+//! for five minutes after the last regular post. Its first few causes, its first end and the news that it is twice as
+//! large as ever never wait for that. Nor do [`Swings`], as long as their budget lasts; their posts are not regular.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use crate::notify::protocol::Alerts;
 pub(super) const LARGE_FROM: usize = 5;
 /// This many different causes of an outbreak are reported at once.
 const PROMPT_CAUSES: usize = 5;
-/// How long after the last post news is due.
+/// How long after the last regular post news is due.
 const NEWS_AFTER: Duration = Duration::from_secs(5 * 60);
-/// The same for mere reminders.
+/// How long after any post mere reminders are due.
 const REMINDERS_AFTER: Duration = Duration::from_secs(3600);
 /// The lapses of a rollback arrive within seconds. They wait until none has arrived for this long,
 const GATHER_FOR: Duration = Duration::from_secs(7);
@@ -55,11 +55,17 @@ impl Condition {
 /// Whether the latest news of a member may be sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Turn {
-    /// It waits for this long after the last post.
-    Waiting(Duration),
+    Waiting(Content),
     Released,
     /// Released as the first news of its cause, whose entry therefore goes before updates.
     First,
+}
+
+/// What a waiting member has to report.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Content {
+    News,
+    Reminder,
 }
 
 #[derive(Clone)]
@@ -95,7 +101,7 @@ impl Member {
 
     /// Whether it waits with more than a reminder.
     fn has_news(&self) -> bool {
-        self.turn == Turn::Waiting(NEWS_AFTER)
+        self.turn == Turn::Waiting(Content::News)
     }
 
     /// Whether an entry counts it. After its all-clear it is past, unless that is among those `being_sent`.
@@ -136,6 +142,8 @@ pub(super) struct Outbreak {
     told: Vec<Arc<CauseKey>>,
     has_told_end: bool,
     last_post: Option<Instant>,
+    /// The last post that was not charged to the budget for swings.
+    last_regular_post: Option<Instant>,
     /// The highest [`Self::size`] at a post. It starts again at the first end only, or flapping would skip every wait.
     largest_posted: usize,
     swings: Swings,
@@ -144,8 +152,17 @@ pub(super) struct Outbreak {
 
 impl Outbreak {
     pub(super) fn new(is_lapse: bool) -> Self {
-        let (members, told, swings) = Default::default();
-        Self { members, is_lapse, told, has_told_end: false, last_post: None, largest_posted: 0, swings, all_clears: 0 }
+        Self {
+            members: BTreeMap::new(),
+            is_lapse,
+            told: Vec::new(),
+            has_told_end: false,
+            last_post: None,
+            last_regular_post: None,
+            largest_posted: 0,
+            swings: Swings::default(),
+            all_clears: 0,
+        }
     }
 
     /// How many members have not ended.
@@ -176,11 +193,15 @@ impl Outbreak {
     /// relapse would begin another outbreak whose causes do not wait.
     pub(super) fn is_past(&self, now: Instant) -> bool {
         let has_ended = |member: &Member| member.condition.has_ended() && !member.is_waiting();
-        self.after_last_post(REMINDERS_AFTER, now) <= now && self.members.values().all(has_ended)
+        self.end_of_wait(Content::Reminder, now) <= now && self.members.values().all(has_ended)
     }
 
-    fn after_last_post(&self, wait: Duration, now: Instant) -> Instant {
-        match self.last_post {
+    fn end_of_wait(&self, content: Content, now: Instant) -> Instant {
+        let (last_post, wait) = match content {
+            Content::News => (self.last_regular_post, NEWS_AFTER),
+            Content::Reminder => (self.last_post, REMINDERS_AFTER),
+        };
+        match last_post {
             Some(posted) if self.is_large() => posted + wait,
             _ => now,
         }
@@ -213,7 +234,7 @@ impl Outbreak {
             since,
             condition,
             has_lapse: false,
-            turn: Turn::Waiting(if is_reminder { REMINDERS_AFTER } else { NEWS_AFTER }),
+            turn: Turn::Waiting(if is_reminder { Content::Reminder } else { Content::News }),
             ids,
             notified: now,
             all_clear: None,
@@ -248,7 +269,7 @@ impl Outbreak {
         let Some(member) = self.members.get_mut(&id_of(notification)) else { return };
         let condition = if notification.is_deletion { Condition::Deleted } else { Condition::Recovered };
         member.update(condition, notification, now);
-        member.turn = Turn::Waiting(NEWS_AFTER);
+        member.turn = Turn::Waiting(Content::News);
     }
 
     fn is_prompt(&self, member: &Member) -> bool {
@@ -289,7 +310,7 @@ impl Outbreak {
             return now;
         }
         let due_for = |member: &Member| match member.turn {
-            Turn::Waiting(wait) if !self.is_prompt(member) => self.after_last_post(wait, now),
+            Turn::Waiting(content) if !self.is_prompt(member) => self.end_of_wait(content, now),
             _ => now,
         };
         self.members_of(waiting).map(due_for).min().unwrap_or(now)
@@ -302,6 +323,8 @@ impl Outbreak {
         }
         if now < self.due_without_swing(waiting, now) {
             self.swings.on_early_post(now);
+        } else {
+            self.last_regular_post = Some(now);
         }
         let is_end = self.is_end(waiting);
         if is_end {

@@ -131,6 +131,31 @@ async fn nine_recoveries_just_after_the_first_are_in_the_next_digest() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_early_post_does_not_restart_the_five_minutes() {
+    let rig = rig();
+    refuse(&rig, 0..8, 1);
+    sleep_secs(180).await;
+    for index in 0..7 {
+        recover(&rig, index..index + 1, 2);
+        sleep_secs(12).await;
+    }
+    sleep_secs(600).await;
+    assert_eq!(told(&rig), [(0, 8), (216, 4), (300, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reminder_waits_for_an_hour_after_an_early_post() {
+    let rig = rig();
+    refuse(&rig, 0..8, 1);
+    sleep_secs(180).await;
+    recover(&rig, 0..4, 2);
+    sleep_secs(60).await;
+    refuse(&rig, 7..8, 2);
+    sleep_secs(2 * HOUR_S).await;
+    assert_eq!(Vec::from_iter(posts(&rig).iter().map(|(minute, _)| *minute)), [0, 3, 63]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_later_end_does_not_wait_if_five_were_broken_since_the_previous_one() {
     let rig = rig();
     for (run, victims) in [(1, 6), (3, 6), (5, 4)] {
@@ -158,19 +183,19 @@ async fn flap(rig: &Rig, minutes: u32) {
 async fn flapping_skips_the_wait_twelve_times_an_hour() {
     let rig = rig();
     flap(&rig, 180).await;
-    // The first failures, the first end and the next outage are not charged.
+    // The first failures, the first end, the next outage and a post every five minutes are not charged.
     let minutes = Vec::from_iter(posts(&rig).iter().map(|(minute, _)| *minute));
-    assert_eq!(minutes[..15], Vec::from_iter(0..15));
-    assert_eq!(minutes[15..24], [19, 24, 29, 34, 39, 44, 49, 54, 59]);
-    assert_eq!(minutes[24..36], Vec::from_iter(63..75));
+    assert_eq!(minutes[..18], Vec::from_iter(0..18));
+    assert_eq!(minutes[18..26], [22, 27, 32, 37, 42, 47, 52, 57]);
+    assert_eq!(minutes[26..42], Vec::from_iter(62..78));
     assert!(most_posts_in_an_hour(&rig) <= 30, "{minutes:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_spent_budget_does_not_hide_500_failures() {
     let rig = rig();
-    flap(&rig, 16).await;
-    assert_eq!(told(&rig).last(), Some(&(840, 10)), "the end in minute 15 waits");
+    flap(&rig, 19).await;
+    assert_eq!(told(&rig).last(), Some(&(1020, 0)), "the failures of minute 18 wait");
     for index in 0..500 {
         refuse(&rig, index..index + 1, 100);
         tokio::time::sleep(Duration::from_millis(240)).await;
