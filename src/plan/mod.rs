@@ -10,6 +10,7 @@
 
 mod annotations;
 mod calendar;
+mod due;
 pub(crate) mod duration;
 mod exclusions;
 mod list;

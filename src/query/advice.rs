@@ -3,14 +3,16 @@
 
 use std::collections::BTreeSet;
 
-use chrono::SecondsFormat;
-
 use super::analysis::Analysis;
 use super::job_queue::queue_message;
-use super::{Advice, Controller, Explanation, Health, Run, RunOutcome, text};
+use super::make_up::MakeUp;
+use super::steps::Steps;
+use super::{Advice, Controller, Explanation, Health, Run, RunOutcome, RunSource, text};
 use crate::api::{has_output_policy, names_value, wire};
 use crate::client::Invocation;
-use crate::model::{Adoption, FailureKind, Flavor, JobState, KeepOutput, POOL_LABEL, Reason, job_name};
+use crate::model::{
+    Adoption, DEADLINE_ANNOTATION, FailureKind, Flavor, JobState, KeepOutput, POOL_LABEL, Reason, WallTime, job_name,
+};
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 
 const SLOW_REQUESTS: &str =
@@ -18,9 +20,8 @@ const SLOW_REQUESTS: &str =
 
 /// A manual run does not move `status.lastScheduleTime`, so both this controller and the built-in one start the missed
 /// run once it is within its deadline again.
-const RAISE_DEADLINE: &str = "Raise the starting deadline if a late run is better than none. Until the next run is \
-    due, that can also start this run, even after a trigger. So if you trigger it, raise the deadline only once the \
-    next scheduled run has started.";
+const LONGER_DEADLINE_CAN_REPEAT: &str = "Until the next run is due, that can also start this run, even after a \
+    trigger. So if you trigger it, raise the deadline only once the next scheduled run has started.";
 
 /// Advice without a command.
 pub(super) fn advise(text: impl Into<String>) -> Advice {
@@ -53,7 +54,8 @@ impl Explanation {
 }
 
 impl Analysis<'_> {
-    /// All advice for a CronJob with this `health`, of which `run` is being explained.
+    /// All advice for a CronJob with this `health`, of which `run` is being explained, in the order in which to follow
+    /// it. What starts a run comes last, so that the run gets the corrected template.
     pub(super) fn advice(&self, health: Health, run: Option<&Run>) -> Vec<Advice> {
         if let Some(lapse) = self.snapshot.lapse() {
             return vec![suggest("To repair that", self.command(lapse.repair()))];
@@ -65,24 +67,29 @@ impl Analysis<'_> {
         if let Some(lapse) = self.assess().stuck.and_then(|stuck| stuck.lapse) {
             return vec![suggest("To let the built-in Job controller take over", self.command(&lapse.repair))];
         }
+        let steps = self.steps(health, run);
         let mut advice = Vec::from_iter(self.for_state(health, run));
-        if let Some(run) = run
-            && health != Health::Invalid
-        {
-            advice.extend(self.for_cause(run, health));
-            advice.extend(self.remedy(run));
-            if self.manual_fix(run).is_none() {
+        let run = run.filter(|_| health != Health::Invalid);
+        if let Some(run) = run {
+            advice.extend(self.for_cause(run, health, &steps));
+            if !steps.is_outdated(run) {
+                advice.extend(self.remedy(run));
                 advice.extend(self.for_job(run));
-                advice.extend(self.for_unstarted_job(run));
             }
             advice.extend(self.for_lost_output(run));
             advice.extend(self.for_aborted_job(run));
-            if run.is_problem() {
-                advice.push(self.repeat(run));
-            }
         }
-        advice.extend(self.for_pile());
-        advice.extend(self.for_stuck_job(run).unwrap_or_default());
+        if let Some(jobs) = &steps.unstarted {
+            advice.extend(self.for_unstarted_jobs(jobs));
+        }
+        advice.extend(self.for_pile(&steps));
+        for hung in &steps.hung {
+            advice.extend(self.for_hung_job(hung));
+        }
+        if steps.resumes {
+            advice.push(self.for_pause(health, &steps));
+        }
+        advice.extend(self.for_lost_runs(run, &steps));
         // Several Jobs can be stuck for the same reason.
         let mut seen = BTreeSet::new();
         advice.retain(|advice| seen.insert((advice.text.clone(), advice.command.clone())));
@@ -100,11 +107,11 @@ impl Analysis<'_> {
     }
 
     /// For runs that pile up: three or more are active, and the oldest takes far too long.
-    fn for_pile(&self) -> Vec<Advice> {
+    fn for_pile(&self, steps: &Steps<'_>) -> Vec<Advice> {
         let facts = self.facts(None);
         let Some(pile) = facts.pile() else { return Vec::new() };
         let Some(job) = self.snapshot.job_of(pile.oldest) else { return Vec::new() };
-        if self.now < pile.limit || self.manual_fix(pile.oldest).is_some() {
+        if self.now < pile.limit || steps.is_unstarted(pile.oldest) || self.for_lost_pod(pile.oldest).is_some() {
             return Vec::new();
         }
         let logs = format!("{} --job {}", self.command("logs"), job.key.name);
@@ -122,21 +129,6 @@ impl Analysis<'_> {
         has_max_duration || names_value(template, "activeDeadlineSeconds")
     }
 
-    /// For a stuck Job that the advice on the `explained` run does not cover. It keeps the CronJob unhealthy, whatever
-    /// the outcome of that run.
-    fn for_stuck_job(&self, explained: Option<&Run>) -> Option<Vec<Advice>> {
-        let stuck = self.stuck_run()?;
-        let is_covered = explained.is_some_and(|run| stuck.job == run.job || stuck.job == run.blocked_by);
-        if is_covered {
-            return None;
-        }
-        let job = self.snapshot.job_of(&stuck)?;
-        if self.facts(None).may_be_healthy(&job.key.name) {
-            return None;
-        }
-        Some(self.for_hung_job(&stuck))
-    }
-
     pub(super) fn for_aborted_job(&self, run: &Run) -> Option<Advice> {
         let job = self.snapshot.job_of(run).filter(|job| job.state() == Some(JobState::Aborted))?;
         let (name, namespace) = (&job.key.name, &job.key.namespace);
@@ -146,27 +138,34 @@ impl Analysis<'_> {
         Some(suggest_kubectl(text, self.kubectl("delete job", name)))
     }
 
-    /// For a CronJob that is invalid, paused or suspended, or that has missed a run for no known reason.
+    /// For a CronJob that is invalid or outside its period, or that has missed a run for no known reason.
     fn for_state(&self, health: Health, run: Option<&Run>) -> Option<Advice> {
         if self.cronjob.deleting {
             return None;
         }
-        let has_pause_until =
-            || self.cronjob.policy().pause_until.is_some_and(|until| until.resolve(self.zone) > self.now);
         let has_blocker = run.is_some_and(|run| run.blocked_by.is_some());
         let is_guess = self.snapshot.cronjob.controller != Controller::Ours && !has_blocker;
         Some(match health {
             Health::Invalid => self.for_invalid(),
-            Health::Paused if !has_pause_until() => {
+            Health::Paused if !self.needs_resume(health) => {
                 advise(format!("To let runs start, change the annotation {PREFIX}not-before or not-after."))
             }
             Health::Overdue | Health::Missed if is_guess => {
                 advise("If the schedule was edited after that time, the run was never due.")
             }
-            Health::Suspended | Health::Paused => suggest("To let runs start again", self.command("resume")),
-            _ if self.cronjob.is_paused_after_failures() => suggest("Fix the failure, then", self.command("resume")),
             _ => return None,
         })
+    }
+
+    fn for_pause(&self, health: Health, steps: &Steps<'_>) -> Advice {
+        let text = match health {
+            _ if self.resume_replaces_requested_run(steps) => {
+                "The run that is due would replace a requested one. Wait until the requested runs have ended, then"
+            }
+            Health::Suspended | Health::Paused => "To let runs start again",
+            _ => "Fix the failure, then",
+        };
+        suggest(text, self.command("resume"))
     }
 
     /// Points to the calendar's ConfigMap if the first error is there, and otherwise to the CronJob.
@@ -189,7 +188,7 @@ impl Analysis<'_> {
     }
 
     /// For a run that has no Job, or whose result is unknown.
-    fn for_cause(&self, run: &Run, health: Health) -> Vec<Advice> {
+    fn for_cause(&self, run: &Run, health: Health, steps: &Steps<'_>) -> Vec<Advice> {
         let key = &self.cronjob.key;
         let job = job_name(&key.name, run.scheduled_time);
         let admission = suggest(
@@ -201,7 +200,7 @@ impl Analysis<'_> {
             _ => advise("Check that the cluster's CronJob controller is running, and read its log for that time."),
         };
         match run.skip_reason() {
-            Some(Reason::Forbid | Reason::MaxActive) => self.for_blocker(run),
+            Some(Reason::Forbid | Reason::MaxActive) => self.for_blocker(run, steps),
             Some(Reason::Dependency) => self.for_upstream(run),
             Some(Reason::Pool) => Vec::from_iter(self.for_pool()),
             Some(Reason::CreateFailed) => {
@@ -213,7 +212,7 @@ impl Analysis<'_> {
             Some(Reason::Backlog) => {
                 vec![advise(format!("The controller's requests are slow or queued. {SLOW_REQUESTS}"))]
             }
-            Some(Reason::Deadline) => vec![controller, advise(RAISE_DEADLINE)],
+            Some(Reason::Deadline) => vec![controller, self.for_deadline()],
             Some(Reason::Superseded) => vec![
                 controller,
                 advise(format!("To catch up after an outage, set the annotation {PREFIX}missed-runs=all.")),
@@ -242,6 +241,20 @@ impl Analysis<'_> {
         }
     }
 
+    /// Names where the deadline is set. Any other value than 0 in the spec would end an adoption.
+    fn for_deadline(&self) -> Advice {
+        let is_annotated =
+            self.cronjob.adoption == Adoption::Marked || self.cronjob.policy().starting_deadline_s.is_some();
+        let field = if is_annotated {
+            format!("the annotation {DEADLINE_ANNOTATION}")
+        } else {
+            "spec.startingDeadlineSeconds".to_owned()
+        };
+        advise(format!(
+            "Raise the starting deadline in {field} if a late run is better than none. {LONGER_DEADLINE_CAN_REPEAT}"
+        ))
+    }
+
     fn for_queue(&self) -> Advice {
         if self.snapshot.cronjob.controller == Controller::Ours {
             return advise(format!("Wait for its turn. To shorten the queue, spread the runs with {PREFIX}jitter."));
@@ -266,26 +279,41 @@ impl Analysis<'_> {
 
     /// For a run that waits for another CronJob (annotation `after`) that has a problem.
     fn for_upstream(&self, run: &Run) -> Vec<Advice> {
-        let mut advice = Vec::new();
-        if run.root_cause.is_some()
-            && let Some(neighbours) = self.snapshot.neighbours.as_deref()
-            && let Some(name) = run.waits_for.last()
-            && let Some(root) = self.snapshot.upstream(neighbours, name)
+        let (Some(neighbours), Some(name)) = (self.snapshot.neighbours.as_deref(), run.waits_for.last()) else {
+            return Vec::new();
+        };
+        let Some(root) = self.snapshot.upstream(neighbours, name).filter(|_| run.root_cause.is_some()) else {
+            return Vec::new();
+        };
+        let mut advice = vec![suggest("Look into the root cause", format!("explain {}", root.cronjob.arguments()))];
+        if run.outcome == RunOutcome::Waiting
+            && let Some(at) = self.time_needed_from_root(run)
         {
-            let arguments = root.cronjob.arguments();
-            advice.push(suggest("Look into the root cause", format!("explain {arguments}")));
-            if run.outcome == RunOutcome::Waiting {
-                advice.push(suggest(
-                    "Once that is fixed, a successful run releases this one",
-                    format!("trigger {arguments}"),
-                ));
-            }
+            advice.push(Analysis::new(&root, self.as_of(), self.evidence).for_awaited_run(at));
         }
         advice
     }
 
+    /// How this CronJob gets a success for the scheduled time `at`, for which another one waits.
+    fn for_awaited_run(&self, at: WallTime) -> Advice {
+        let run = match self.run_at(at) {
+            Some(run) if run.through.is_none() => run,
+            _ => Run::new(at, RunOutcome::Skipped, RunSource::Inferred),
+        };
+        // The user does not see this CronJob's own advice here, so none of its Jobs counts as deleted.
+        let steps = Steps { resumes: self.needs_resume(self.assess().health()), ..Steps::default() };
+        let make_up = self.make_up(&run, &steps);
+        let mut advice = self.describe_make_up(&run, &make_up);
+        let release = format!("Once that is fixed, a successful run of {} releases this one", self.cronjob.key.name);
+        advice.text = match make_up {
+            MakeUp::Trigger => format!("{release}. Unless one has started by then"),
+            _ => format!("{release}. {}", advice.text),
+        };
+        advice
+    }
+
     /// For a run that an active Job keeps or kept from starting.
-    fn for_blocker(&self, run: &Run) -> Vec<Advice> {
+    fn for_blocker(&self, run: &Run, steps: &Steps<'_>) -> Vec<Advice> {
         let mut advice = Vec::new();
         if let Some(name) = &run.blocked_by
             && let Some(job) = self.snapshot.job(name)
@@ -305,8 +333,11 @@ impl Analysis<'_> {
             }
             if let Some(blocker) = self.blocker_of(run) {
                 advice.extend(blocker.message.as_ref().map(|message| advise(format!("The active Job: {message}"))));
-                advice.extend(self.for_hung_job(blocker));
-                if self.manual_fix(blocker).is_some() {
+                match &steps.unstarted {
+                    Some(jobs) if steps.is_unstarted(blocker) => advice.extend(self.for_unstarted_jobs(jobs)),
+                    _ => advice.extend(self.for_hung_job(blocker)),
+                }
+                if steps.is_outdated(blocker) || self.for_lost_pod(blocker).is_some() {
                     return advice;
                 }
             }
@@ -327,6 +358,9 @@ impl Analysis<'_> {
 
     /// Where to look for details about the Job of `run`, or how to give it more time.
     fn for_job(&self, run: &Run) -> Option<Advice> {
+        if self.for_lost_pod(run).is_some() {
+            return None;
+        }
         Some(match (run.outcome, self.snapshot.job_of(run)) {
             // More time does not help a Job that fails or cannot start.
             (RunOutcome::TimedOut | RunOutcome::Replaced, _) if run.cause.is_some() => return None,
@@ -334,7 +368,9 @@ impl Analysis<'_> {
             (RunOutcome::Replaced, _) => {
                 advise("If Jobs must finish, use concurrencyPolicy Forbid or a longer interval.")
             }
-            (RunOutcome::Failed | RunOutcome::Running, Some(job)) if self.evidence.has_started_pod(job) => {
+            (RunOutcome::Failed | RunOutcome::Running, Some(job))
+                if self.evidence.has_started_pod(job) && !self.has_yet_to_start(run) =>
+            {
                 suggest("Read its logs", format!("{} --job {}", self.command("logs"), job.key.name))
             }
             (RunOutcome::Running, Some(job))
@@ -406,35 +442,6 @@ impl Analysis<'_> {
             ));
         }
         advice
-    }
-
-    /// Names the run by which a user has already made up for `run`. The advice must then not lead another user to do so
-    /// again.
-    pub(super) fn already_repeated(&self, run: &Run) -> Option<Advice> {
-        let makes_up = |other: &&Run| {
-            other.request.is_some()
-                && other.scheduled_time >= run.last_time()
-                && matches!(other.outcome, RunOutcome::Running | RunOutcome::Succeeded)
-        };
-        let other = self.recorded.iter().find(makes_up)?;
-        let job = other.job.as_ref()?;
-        Some(advise(format!("It has been run on request since: Job {job} ({}).", other.outcome)))
-    }
-
-    /// How to run a failed or missed `run` again.
-    fn repeat(&self, run: &Run) -> Advice {
-        if let Some(advice) = self.already_repeated(run) {
-            return advice;
-        }
-        let active = self.running().filter_map(|run| run.job.as_deref());
-        if let Some(job) = self.plan.blocker(active).and_then(|cause| cause.job) {
-            return advise(format!("It can be run again once Job {job} has ended."));
-        }
-        if self.snapshot.cronjob.controller != Controller::Ours || run.through.is_none() {
-            return suggest("To run it now", self.command("trigger"));
-        }
-        let [from, to] = [run.scheduled_time, run.last_time()].map(|at| at.to_rfc3339_opts(SecondsFormat::Secs, true));
-        suggest("To make up for these runs", format!("{} --from {from} --to {to}", self.command("backfill")))
     }
 
     /// The arguments of the `kubectl cron` command `verb` for this CronJob.

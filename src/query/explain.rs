@@ -181,7 +181,7 @@ impl Analysis<'_> {
         if !is_about_present || explained.outcome.is_failure() {
             return None;
         }
-        self.stuck_run().filter(|stuck| stuck.job != explained.job)
+        self.stuck_run().filter(|stuck| stuck.job != explained.job).cloned()
     }
 
     /// The active run that keeps `run` from starting.

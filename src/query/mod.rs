@@ -7,7 +7,8 @@
 //! between them with the controller's own `Plan`. Most of this works without a run history too, so every run names its
 //! [`RunSource`].
 //!
-//! Only `read`, `evidence`, `details`, `pods`, `links`, `logs`, `log_end`, `outputs` and `follow` send requests.
+//! Only `read`, `evidence`, `details`, `pods`, `links`, `logs`, `log_end`, `outputs`, `follow` and `unstarted` send
+//! requests.
 
 mod advice;
 mod analysis;
@@ -22,6 +23,7 @@ pub(crate) mod job_queue;
 mod links;
 mod log_end;
 pub(crate) mod logs;
+mod make_up;
 mod neighbours;
 mod outputs;
 mod past;
@@ -33,8 +35,10 @@ pub(crate) mod recorded;
 mod remedy;
 mod rerun;
 mod settings;
+mod steps;
 mod stuck;
 mod summary;
+mod unstarted;
 mod view;
 mod waiting;
 mod zone;

@@ -1,6 +1,7 @@
 //! Tests of the queries on CronJobs and Jobs that are written as JSON: their health, the inferred runs, explanations
 //! and advice. Times without a date are on 2026-03-02, in UTC.
 
+mod make_up;
 mod recordings;
 mod recoveries;
 mod reruns;
@@ -375,7 +376,8 @@ fn the_advice_names_an_older_job_that_is_stuck() {
     let Explanation { run, advice, .. } = case.snapshot().explain(as_of("09:30"), None, &evidence);
     assert_eq!(run.unwrap().outcome, RunOutcome::Succeeded);
     assert!(advice[0].text.contains("imagePullSecrets"));
-    assert_eq!(advice[1].command, Some(format!("delete job.batch {} -n n", job_name("c", at("08:00")))));
+    assert_eq!(advice[2].command, Some(format!("delete job.batch {} -n n", job_name("c", at("08:00")))));
+    assert!(advice[3].text.starts_with("A later run has taken its place") && advice.len() == 4, "{advice:#?}");
 }
 
 #[test]
@@ -383,7 +385,8 @@ fn text_from_the_history_never_reaches_a_suggested_command() {
     for reason in ["Forbid", "NameTaken"] {
         let mut entry = skipped("09:00", "09:00", reason);
         entry["job"] = "x; reboot".into();
-        let advice = Case::ours().history(json!([entry])).explain("09:30", "09:00").advice;
+        let advice =
+            Case::ours().spec("startingDeadlineSeconds", 60).history(json!([entry])).explain("09:30", "09:00").advice;
         let advice: String = advice.into_iter().filter_map(|advice| advice.command).collect();
         assert!(advice.contains("trigger c -n n") && !advice.contains("reboot"), "{advice}");
     }

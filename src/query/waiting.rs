@@ -168,7 +168,9 @@ impl Analysis<'_> {
         let Some(first) = run.waits_for.first().cloned() else { return run };
         let is_current = run.outcome == RunOutcome::Waiting;
         let mut chain = vec![first];
-        let Some(mut root) = self.follow_chain(neighbours, &mut chain, run.last_time(), is_current) else { return run };
+        let Some((mut root, _)) = self.follow_chain(neighbours, &mut chain, run.last_time(), is_current) else {
+            return run;
+        };
         if is_current && root.problem.is_none() {
             let (limit, overdue) = root.limit(run.last_time());
             if limit <= self.now {
@@ -190,8 +192,16 @@ impl Analysis<'_> {
         }
     }
 
+    /// The scheduled time for which the waiting `run` needs a success of the last CronJob in its chain.
+    pub(super) fn time_needed_from_root(&self, run: &Run) -> Option<WallTime> {
+        let neighbours = self.snapshot.neighbours.as_deref()?;
+        let mut chain = vec![run.waits_for.first()?.clone()];
+        let (_, at) = self.follow_chain(neighbours, &mut chain, run.last_time(), true)?;
+        Some(at)
+    }
+
     /// Appends to `chain` each further upstream that the last one waits for, and describes the end of the chain.
-    /// Returns `None` if the first upstream cannot be found.
+    /// Also returns the scheduled time that is needed there, or `None` if the first upstream cannot be found.
     ///
     /// `waiting` is the scheduled time of our own run. `is_current` says that it is still waiting, and was not skipped.
     fn follow_chain(
@@ -200,13 +210,13 @@ impl Analysis<'_> {
         chain: &mut Vec<Arc<str>>,
         waiting: WallTime,
         is_current: bool,
-    ) -> Option<Root> {
+    ) -> Option<(Root, WallTime)> {
         let mut at = waiting;
         let mut snapshot = self.snapshot.upstream(neighbours, chain.first()?)?;
         loop {
             let upstream = Analysis::new(&snapshot, self.as_of(), self.evidence);
             if !is_current && upstream.plan.lost_to_clock_change(at).is_some() {
-                return Some(Root::harmless("had no run, because the clocks went forward"));
+                return Some((Root::harmless("had no run, because the clocks went forward"), at));
             }
             at = upstream.plan.needed_for(at).unwrap_or(at);
             let unrecorded = upstream.newest_unrecorded();
@@ -227,14 +237,14 @@ impl Analysis<'_> {
             if needed.as_ref().is_some_and(waits_for_slot)
                 && let Some(root) = snapshot.pool_wait(neighbours)
             {
-                return Some(root);
+                return Some((root, at));
             }
             let root = upstream.describe_as_root(needed.as_ref(), unrecorded.as_ref(), is_current);
             let is_idle = is_current && needed.is_none() && root.problem.is_none();
             if is_idle && let Some(not_due) = self.not_due(&upstream, at, waiting) {
-                return Some(not_due);
+                return Some((not_due, at));
             }
-            return Some(root);
+            return Some((root, at));
         }
     }
 
@@ -244,7 +254,7 @@ impl Analysis<'_> {
     }
 
     /// The run that was scheduled `at`. It is inferred if necessary, because a skip may not be recorded yet.
-    fn run_at(&self, at: WallTime) -> Option<Run> {
+    pub(super) fn run_at(&self, at: WallTime) -> Option<Run> {
         if let Some(run) = self.scheduled().find(|run| run.covers(at)) {
             return Some(run.clone());
         }

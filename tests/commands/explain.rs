@@ -95,6 +95,26 @@ async fn after_the_image_is_corrected_every_job_with_the_old_template_is_named()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_command_deletes_a_large_pile_except_for_the_job_that_has_worked() {
+    let cluster = Cluster::start().await;
+    let cronjob = task(&cluster, json!({})).await;
+    let mut unstarted = Vec::new();
+    for days in (0..30).rev() {
+        let mut pod_status = status("Pending", ended(0, "Completed"), waiting("ImagePullBackOff"));
+        let has_worked = days == 25;
+        if has_worked {
+            pod_status["containerStatuses"][0]["restartCount"] = 1.into();
+            pod_status["containerStatuses"][0]["lastState"] = ended(1, "Error");
+        }
+        let (job, _) = active_job(&cluster, &cronjob, cluster.due - TimeDelta::days(days), pod_status).await;
+        unstarted.extend((!has_worked).then_some(job));
+    }
+    let output = explain(&cluster);
+    assert_shows(&output, &[&format!("delete job.batch {} -n shop", unstarted.join(" "))]);
+    assert_eq!(output.matches("trigger task").count(), 1, "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn list_shows_why_a_job_retries_until_the_job_has_failed() {
     let cluster = Cluster::start().await;
     let cronjob = task(&cluster, json!({})).await;

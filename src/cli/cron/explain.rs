@@ -39,6 +39,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let (client, zone, now) = (&session.client, session.zone(&snapshot), session.as_of.now);
     let period = args.at.map(|at| at.period(now, zone, Direction::Past));
     let mut evidence = Evidence::read(client, &snapshot).await;
+    evidence.read_pods_of_pile(client, &snapshot).await;
     evidence.read_queues(client, &snapshot, session.as_of).await;
     evidence.find_outdated_jobs(client, &snapshot, now).await;
     // Explain twice: the first explanation determines the runs whose logs are needed, and the second includes those

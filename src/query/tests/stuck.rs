@@ -1,4 +1,4 @@
-//! The advice for a Job that is stuck before any of its Pods has started.
+//! The advice for Jobs that are stuck before their main container has started.
 
 use super::*;
 
@@ -27,18 +27,32 @@ fn too_large() -> Evidence {
     with_pod(json!({"phase": "Pending", "conditions": [condition]}))
 }
 
-/// Each piece of advice as a line, with `JOB` for the name of the Job of 08:00.
-fn advice(case: &Case, now: &str, evidence: &Evidence) -> Vec<String> {
+/// Each piece of advice as a line.
+pub(super) fn lines(explanation: Explanation) -> Vec<String> {
     let line = |advice: Advice| match advice.command {
         Some(command) => format!("{}: {command}", advice.text),
         None => advice.text,
     };
-    let advice = case.snapshot().explain(as_of(now), None, evidence).advice;
-    advice.into_iter().map(|advice| line(advice).replace(&job_name("c", at("08:00")), "JOB")).collect()
+    explanation.advice.into_iter().map(line).collect()
 }
 
-fn count(lines: &[String], part: &str) -> usize {
+/// The [`lines`], with `JOB` for the name of the Job of 08:00.
+fn advice(case: &Case, now: &str, evidence: &Evidence) -> Vec<String> {
+    let lines = lines(case.snapshot().explain(as_of(now), None, evidence));
+    lines.into_iter().map(|line| line.replace(&job_name("c", at("08:00")), "JOB")).collect()
+}
+
+pub(super) fn count(lines: &[String], part: &str) -> usize {
     lines.iter().filter(|line| line.contains(part)).count()
+}
+
+fn container(name: &str, state: &str) -> Value {
+    let state = match state {
+        "running" => json!({"running": {"startedAt": at("08:00")}}),
+        "done" => json!({"terminated": {"exitCode": 0, "startedAt": at("08:00"), "finishedAt": at("08:00")}}),
+        reason => json!({"waiting": {"reason": reason}}),
+    };
+    json!({"name": name, "state": state})
 }
 
 #[test]
@@ -48,7 +62,7 @@ fn the_remedy_for_a_stuck_job_is_followed_by_what_an_edit_needs() {
         "Inspect the Job: describe job.batch JOB -n n",
         "Job JOB starts by itself once the cluster can run it. An edit of the CronJob does not change this Job.",
         "Only after such an edit, delete the Job: delete job.batch JOB -n n",
-        "Then start the run again, unless a later one has started: trigger c -n n",
+        "After the deletion, start the run again, unless a later one has started: trigger c -n n",
     ];
     assert_eq!(advice(&unready(), "08:06", &too_large()), expected);
     // An autoscaler still has time to add a node.
@@ -95,24 +109,82 @@ fn a_job_gets_that_advice_without_a_cause_without_a_pod_and_after_its_pod_was_de
 }
 
 #[test]
-fn a_job_that_has_started_or_failed_does_not_get_that_advice() {
-    let ended = json!({"terminated": {"exitCode": 0, "startedAt": at("08:00"), "finishedAt": at("08:00")}});
-    let after_init = with_pod(json!({"phase": "Pending", "initContainerStatuses": [{"name": "init", "state": ended}],
-        "containerStatuses": [{"name": "main", "state": {"waiting": {"reason": "ErrImagePull"}}}]}));
+fn a_job_that_has_failed_does_not_get_that_advice() {
     let mut failed = unready();
     failed.jobs[0]["status"]["conditions"] = json!([{"type": "FailureTarget", "status": "True",
         "reason": "DeadlineExceeded", "lastTransitionTime": at("08:01")}]);
-    for (case, evidence) in [(unready(), after_init), (failed, too_large())] {
-        assert_eq!(case.snapshot().summary(as_of("08:10"), &evidence).health, Health::Blocked);
+    assert_eq!(failed.snapshot().summary(as_of("08:10"), &too_large()).health, Health::Blocked);
+    let lines = advice(&failed, "08:10", &too_large());
+    assert_eq!((count(&lines, "starts by itself"), count(&lines, "delete job")), (0, 0), "{lines:#?}");
+}
+
+#[test]
+fn a_job_gets_that_advice_after_an_init_container_but_never_after_a_main_container_has_run() {
+    let (init, stuck) = (|| container("init", "done"), |name| container(name, "ErrImagePull"));
+    let mut restarted = stuck("main");
+    restarted["restartCount"] = 1.into();
+    restarted["lastState"] = container("main", "done")["state"].clone();
+    let cases = [
+        (vec![init()], vec![stuck("main")], true),
+        (vec![init(), stuck("migrate")], vec![container("main", "PodInitializing")], true),
+        (vec![], vec![stuck("main"), container("sql-proxy", "running")], true),
+        (vec![init()], vec![restarted], false),
+        (vec![], vec![container("main", "running"), stuck("upload")], false),
+        (vec![init()], vec![container("main", "done"), stuck("upload")], false),
+        (vec![], vec![container("main", "done"), stuck("sql-proxy")], false),
+        (vec![], vec![container("main", "done"), stuck("injected")], false),
+    ];
+    for (index, (init, main, is_advised)) in cases.into_iter().enumerate() {
+        let names = |statuses: &[Value]| -> Vec<Value> {
+            let own = statuses.iter().filter(|status| status["name"] != "injected");
+            own.map(|status| json!({"name": status["name"]})).collect()
+        };
+        let spec = json!({"template": {"spec": {"initContainers": names(&init), "containers": names(&main)}}});
+        let mut case = unready().spec("jobTemplate", json!({"spec": spec}));
+        case.jobs[0]["spec"] = spec;
+        let evidence = with_pod(json!({"phase": "Pending", "initContainerStatuses": init, "containerStatuses": main}));
         let lines = advice(&case, "08:10", &evidence);
-        assert_eq!((count(&lines, "starts by itself"), count(&lines, "delete job")), (0, 0), "{lines:#?}");
+        let found = ["does not change this Job", "delete job", "trigger c"].map(|part| count(&lines, part));
+        assert_eq!(found, [usize::from(is_advised); 3], "{index}: {lines:#?}");
     }
 }
 
 #[test]
-fn the_deletion_of_a_job_that_blocks_the_next_run_is_advised_once() {
-    let lines = advice(&unready().spec("concurrencyPolicy", "Forbid"), "09:10", &too_large());
-    assert_eq!((count(&lines, "starts by itself"), count(&lines, "delete job")), (0, 1), "{lines:#?}");
+fn a_job_that_blocks_the_next_run_gets_that_advice_and_no_trigger_while_that_run_can_start() {
+    let forbid = || unready().spec("concurrencyPolicy", "Forbid");
+    for (case, last) in [
+        (
+            forbid(),
+            "Start no other run. The one for Mon 2026-03-02 09:00 UTC is due, and starts by itself after the deletion.",
+        ),
+        (forbid().spec("startingDeadlineSeconds", 60), "To run it now: trigger c -n n"),
+    ] {
+        let lines = advice(&case, "09:10", &too_large());
+        assert_eq!((count(&lines, "does not change this Job"), count(&lines, "delete job")), (1, 1), "{lines:#?}");
+        assert_eq!(lines.last().unwrap(), last);
+        assert!(count(&lines, "trigger") <= 1, "{lines:#?}");
+    }
+}
+
+#[test]
+fn one_command_deletes_the_jobs_with_the_same_cause_and_no_others() {
+    let mut case = Case::built_in();
+    let mut evidence = Evidence::default();
+    let states = ["running", "ErrImagePull", "CreateContainerConfigError", "ErrImagePull", "ErrImagePull"];
+    for (time, state) in ["04:00", "05:00", "06:00", "07:00", "08:00"].into_iter().zip(states) {
+        case = case.job(time, None);
+        case.jobs.last_mut().unwrap()["status"] = json!({"active": 1, "ready": 0});
+        let pod = json!({"metadata": {"name": "p", "creationTimestamp": at(time)},
+            "status": {"phase": "Pending", "containerStatuses": [container("main", state)]}});
+        let pod = PodAttempt::decode(&pod.to_string(), &Default::default()).unwrap();
+        evidence.add_pods(&time.into(), vec![pod.into()]);
+    }
+    let jobs = ["05:00", "07:00", "08:00"].map(|time| job_name("c", at(time))).join(" ");
+    for time in [None, Some(at("04:00")), Some(at("05:00"))] {
+        let lines = lines(case.snapshot().explain(as_of("08:10"), time, &evidence));
+        let found = ["does not change these Jobs", &format!("delete job.batch {jobs} -n n"), "delete job", "trigger c"];
+        assert_eq!(found.map(|part| count(&lines, part)), [1; 4], "{lines:#?}");
+    }
 }
 
 #[test]

@@ -16,7 +16,7 @@ pub(super) fn named(name: &str, mut history: Value) -> Case {
 }
 
 /// A CronJob whose run of 09:00 waits for `upstream`.
-fn waiting(name: &str, upstream: &str) -> Case {
+pub(super) fn waiting(name: &str, upstream: &str) -> Case {
     let blocked = json!({"at": at("09:00"), "reason": "Dependency", "after": upstream});
     named(name, json!({"blocked": blocked})).annotated("after", upstream)
 }

@@ -1,0 +1,283 @@
+//! Decides how to make up for a run that has failed, was missed, or whose Job is to be deleted. Begin with
+//! [`Analysis::make_up`]. A command is advised only if nothing else does the same work once the [`Steps`] are taken.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use chrono::SecondsFormat;
+
+use super::advice::{advise, suggest};
+use super::analysis::Analysis;
+use super::steps::Steps;
+use super::{Advice, Controller, Run, RunOutcome, text};
+use crate::model::{Policy, WallTime};
+use crate::plan::RunId;
+
+/// What a run was meant to do. Runs with equal work are made up for once.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Work {
+    /// That of the schedule, which any later run does too.
+    Scheduled,
+    /// That of each scheduled time in a missed range.
+    Range(WallTime, WallTime),
+    /// That of one scheduled time, with the variables of a backfill.
+    Backfill(WallTime),
+    /// That of the manual run with this Job, whose variables are not recorded.
+    Manual(Option<Arc<str>>),
+}
+
+/// How the work of a run gets done.
+#[derive(Debug)]
+pub(super) enum MakeUp<'a> {
+    /// This run has done it, or is doing it.
+    DoneBy(&'a Run),
+    /// The open request with this id will start a run for it.
+    Requested(&'a str),
+    /// The run of this scheduled time starts by itself.
+    Due(WallTime, DueRunAwaits),
+    /// No run can be requested until this has ended.
+    NotYet(Rival<'a>),
+    Trigger,
+    BackfillRange(WallTime, WallTime),
+    BackfillTime(WallTime),
+    RepeatCommand,
+}
+
+/// The step after which a due run starts.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum DueRunAwaits {
+    Nothing,
+    Resume,
+    Deletion,
+}
+
+/// What a manual run would be rejected for, or would replace.
+#[derive(Debug)]
+pub(super) enum Rival<'a> {
+    Job(Arc<str>),
+    /// An open request, by its id. Its next run starts as soon as no Job is active.
+    Request(&'a str),
+}
+
+impl Analysis<'_> {
+    /// How to make up for the `explained` run if it has a problem, and for the runs whose Jobs cannot start.
+    pub(super) fn for_lost_runs(&self, explained: Option<&Run>, steps: &Steps<'_>) -> Vec<Advice> {
+        let mut runs = steps.unstarted_runs().to_vec();
+        runs.extend(explained.filter(|run| run.is_problem()));
+        // The newest run stands for the others with the same work. `trigger` comes first, because under `Replace` it
+        // would delete the Job of a backfill.
+        runs.sort_by_cached_key(|run| (self.work_of(run), Reverse((run.scheduled_time, run.created()))));
+        let mut seen = BTreeSet::new();
+        runs.retain(|run| seen.insert(self.work_of(run)));
+        runs.into_iter().map(|run| self.describe_make_up(run, &self.make_up(run, steps))).collect()
+    }
+
+    /// How the work of `run` gets done once the user has taken the `steps`.
+    pub(super) fn make_up(&self, run: &Run, steps: &Steps<'_>) -> MakeUp<'_> {
+        let work = self.work_of(run);
+        if matches!(work, Work::Manual(_)) {
+            return MakeUp::RepeatCommand;
+        }
+        if let Some(other) = self.recorded.iter().find(|other| self.does_work_of(other, run, &work, steps)) {
+            return MakeUp::DoneBy(other);
+        }
+        if let Some(id) = self.request_for(run.last_time()) {
+            return MakeUp::Requested(id);
+        }
+        match work {
+            Work::Range(from, to) => MakeUp::BackfillRange(from, to),
+            Work::Backfill(at) => MakeUp::BackfillTime(at),
+            Work::Scheduled | Work::Manual(_) => self.make_up_scheduled(run, steps),
+        }
+    }
+
+    fn make_up_scheduled(&self, run: &Run, steps: &Steps<'_>) -> MakeUp<'_> {
+        let remaining = || self.running().filter(|run| !steps.deletes(run)).filter_map(|run| run.job.as_deref());
+        if let Some(job) = self.plan.blocker(remaining()).and_then(|cause| cause.job) {
+            return MakeUp::NotYet(Rival::Job(job));
+        }
+        if let Some(at) = self.due_run(steps).filter(|at| *at >= run.last_time()) {
+            let is_blocked = self.plan.blocker(self.running().filter_map(|run| run.job.as_deref())).is_some();
+            let awaits = if steps.resumes {
+                DueRunAwaits::Resume
+            } else if is_blocked {
+                DueRunAwaits::Deletion
+            } else {
+                DueRunAwaits::Nothing
+            };
+            return MakeUp::Due(at, awaits);
+        }
+        if self.cronjob.spec.policy == Policy::Allow {
+            return MakeUp::Trigger;
+        }
+        if let Some(job) = remaining().next() {
+            return MakeUp::NotYet(Rival::Job(job.into()));
+        }
+        match self.cronjob.open_requests().next() {
+            Some(request) => MakeUp::NotYet(Rival::Request(&request.id)),
+            None => MakeUp::Trigger,
+        }
+    }
+
+    fn work_of(&self, run: &Run) -> Work {
+        let Some(id) = &run.request else {
+            // Only our controller can backfill.
+            return match run.through {
+                Some(last) if self.snapshot.cronjob.controller == Controller::Ours => {
+                    Work::Range(run.scheduled_time, last)
+                }
+                _ => Work::Scheduled,
+            };
+        };
+        let names = RunId::Backfill(id.clone(), run.scheduled_time).names(&self.cronjob);
+        if names.iter().any(|name| Some(name.as_str()) == run.job.as_deref()) {
+            Work::Backfill(run.scheduled_time)
+        } else {
+            Work::Manual(run.job.clone())
+        }
+    }
+
+    /// Whether `other` has done or is doing the `work` of `run`.
+    fn does_work_of(&self, other: &Run, run: &Run, work: &Work, steps: &Steps<'_>) -> bool {
+        let has_given_up = self.snapshot.job_of(other).is_some_and(|job| job.has_given_up());
+        let is_active = other.outcome == RunOutcome::Running && !has_given_up;
+        if other == run {
+            return is_active && !steps.deletes(run);
+        }
+        if !is_active && other.outcome != RunOutcome::Succeeded {
+            return false;
+        }
+        // A later Job that cannot start counts too, because the advice makes up for that one.
+        let is_later = other.scheduled_time >= run.last_time();
+        match work {
+            Work::Scheduled => is_later,
+            Work::Range(..) => is_later && other.request.is_some(),
+            Work::Backfill(at) => {
+                other.covers(*at) && !matches!(self.work_of(other), Work::Manual(_)) && !steps.is_unstarted(other)
+            }
+            Work::Manual(_) => false,
+        }
+    }
+
+    /// The id of an open backfill that has yet to start the scheduled time `at`.
+    fn request_for(&self, at: WallTime) -> Option<&str> {
+        for request in self.cronjob.open_requests() {
+            let Some((from, to)) = request.range else { continue };
+            let started = self.history().progress(&request.id).and_then(|progress| progress.through);
+            if (from.resolve(self.zone)..=to.resolve(self.zone)).contains(&at) && started < Some(at) {
+                return Some(&request.id);
+            }
+        }
+        None
+    }
+
+    /// Whether `concurrencyPolicy: Replace` would delete the Job of a manual run or a backfill for the run that `resume`
+    /// starts. An open request starts its next Job as soon as the `steps` have deleted the one before.
+    pub(super) fn resume_replaces_requested_run(&self, steps: &Steps<'_>) -> bool {
+        // The other controllers replace only the Jobs that they have created.
+        if self.cronjob.spec.policy != Policy::Replace || self.snapshot.cronjob.controller != Controller::Ours {
+            return false;
+        }
+        let has_requested_job = self.running().any(|run| run.request.is_some() && !steps.deletes(run));
+        let has_open_request = self.cronjob.open_requests().next().is_some();
+        (has_requested_job || has_open_request) && self.due_run(steps).is_some()
+    }
+
+    /// The scheduled run that is due once the `steps` are taken.
+    fn due_run(&self, steps: &Steps<'_>) -> Option<WallTime> {
+        if self.has_other_times() {
+            return None;
+        }
+        let at = if steps.resumes { self.plan.due_run_after_resume(self.local)? } else { self.plan.due_run()? };
+        // The status can lag behind the Jobs.
+        let has_started = self.scheduled().any(|run| run.job.is_some() && run.covers(at));
+        (!has_started).then_some(at)
+    }
+
+    pub(super) fn describe_make_up(&self, run: &Run, make_up: &MakeUp<'_>) -> Advice {
+        let is_to_be_deleted = run.outcome == RunOutcome::Running;
+        match *make_up {
+            MakeUp::DoneBy(other) => advise(self.describe_other_run(other, run)),
+            MakeUp::Requested(id) => {
+                let time = text::time(run.last_time(), self.zone);
+                advise(format!("The request run.{id} will start a run for {time}."))
+            }
+            MakeUp::Due(at, awaits) => advise(self.describe_due_run(at, awaits)),
+            MakeUp::NotYet(ref rival) => {
+                let rival = match rival {
+                    Rival::Job(job) => format!("Job {job}"),
+                    Rival::Request(id) => format!("the request run.{id}"),
+                };
+                advise(format!("It can be run again once {rival} has ended, unless a later run starts by then."))
+            }
+            MakeUp::Trigger if is_to_be_deleted => suggest(
+                "After the deletion, start the run again, unless a later one has started",
+                self.command("trigger"),
+            ),
+            MakeUp::Trigger => suggest("To run it now", self.command("trigger")),
+            MakeUp::BackfillRange(from, to) => suggest("To make up for these runs", self.backfill(from, to)),
+            MakeUp::BackfillTime(at) => {
+                let backfill = if is_to_be_deleted { "After the deletion, backfill" } else { "Backfill" };
+                let text = format!("{backfill} only this time, and add the variables of its request with --env");
+                suggest(text, self.backfill(at, at))
+            }
+            MakeUp::RepeatCommand => {
+                let repeat = if is_to_be_deleted { "After the deletion, repeat" } else { "Repeat" };
+                advise(self.describe_repetition(repeat, run))
+            }
+        }
+    }
+
+    fn describe_other_run(&self, other: &Run, run: &Run) -> String {
+        let job = format!("Job {} ({})", other.job.as_deref().unwrap_or_default(), other.outcome);
+        if other == run {
+            return format!("The run has not ended: {job}.");
+        }
+        if let Work::Backfill(at) = self.work_of(run) {
+            return format!("The time {} has another run: {job}.", text::time(at, self.zone));
+        }
+        match other.request {
+            Some(_) => format!("It has been run on request since: {job}."),
+            None => format!("A later run has taken its place: {job}."),
+        }
+    }
+
+    fn describe_due_run(&self, at: WallTime, awaits: DueRunAwaits) -> String {
+        let start = match awaits {
+            DueRunAwaits::Nothing => "once nothing holds it back",
+            DueRunAwaits::Resume => "once the CronJob is resumed",
+            DueRunAwaits::Deletion => "after the deletion",
+        };
+        let time = text::time(at, self.zone);
+        let mut sentence = format!("Start no other run. The one for {time} is due, and starts by itself {start}");
+        if let Ok(pending_runs) = &self.pending_runs
+            && let Some(deadline) = pending_runs.deadline_of(at)
+        {
+            sentence += &format!(", if that is before {}", text::time(deadline, self.zone));
+        }
+        sentence + "."
+    }
+
+    /// Only the user knows whether a later manual run had the same variables, so that one is merely mentioned.
+    fn describe_repetition(&self, repeat: &str, run: &Run) -> String {
+        let job = run.job.as_deref().unwrap_or_default();
+        let mut text = format!("{repeat} the command that requested this run (Job {job}), unless that has been done.");
+        let is_later_manual_run =
+            |other: &&Run| other.scheduled_time > run.scheduled_time && matches!(self.work_of(other), Work::Manual(_));
+        if let Some(later) = self.recorded.iter().find(is_later_manual_run)
+            && let Some(job) = &later.job
+        {
+            text += &format!(" Job {job} ({}) has been requested since.", later.outcome);
+        }
+        if self.cronjob.spec.policy != Policy::Allow {
+            text += " Wait until no other Job is active.";
+        }
+        text
+    }
+
+    fn backfill(&self, from: WallTime, to: WallTime) -> String {
+        let [from, to] = [from, to].map(|at| at.to_rfc3339_opts(SecondsFormat::Secs, true));
+        format!("{} --from {from} --to {to}", self.command("backfill"))
+    }
+}

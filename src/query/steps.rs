@@ -1,0 +1,75 @@
+//! [`Steps`]: what a user changes by following the advice, before any run is made up for. The advice prints these
+//! steps, and `make_up` reckons with the same ones.
+
+use super::analysis::Analysis;
+use super::unstarted::UnstartedJobs;
+use super::{Health, Run};
+
+#[derive(Default)]
+pub(super) struct Steps<'a> {
+    /// The Jobs to delete because they cannot start. Their work is still to be done.
+    pub(super) unstarted: Option<UnstartedJobs<'a>>,
+    /// The runs whose Jobs block others or do not end, and are to be deleted if their work is not needed.
+    pub(super) hung: Vec<&'a Run>,
+    /// Whether the CronJob is to be resumed.
+    pub(super) resumes: bool,
+}
+
+impl<'a> Steps<'a> {
+    pub(super) fn unstarted_runs(&self) -> &[&'a Run] {
+        self.unstarted.as_ref().map_or(&[], |unstarted| &unstarted.runs)
+    }
+
+    pub(super) fn is_unstarted(&self, run: &Run) -> bool {
+        self.unstarted_runs().contains(&run)
+    }
+
+    /// Whether `run` cannot start because of a mistake that the CronJob no longer has.
+    pub(super) fn is_outdated(&self, run: &Run) -> bool {
+        self.is_unstarted(run) && self.unstarted.as_ref().is_some_and(UnstartedJobs::are_outdated)
+    }
+
+    pub(super) fn deletes(&self, run: &Run) -> bool {
+        self.is_unstarted(run) || self.hung.contains(&run)
+    }
+}
+
+impl Analysis<'_> {
+    /// The steps for a CronJob with this `health`, of which the run `explained` is being explained.
+    pub(super) fn steps(&self, health: Health, explained: Option<&Run>) -> Steps<'_> {
+        let mut steps = Steps { resumes: self.needs_resume(health), ..Steps::default() };
+        if health == Health::Invalid {
+            return steps;
+        }
+        let blocker = explained.and_then(|run| self.blocker_of(run));
+        steps.unstarted = self.unstarted_jobs(blocker);
+
+        // The advice on the explained run already says what to change, unless the CronJob has been corrected.
+        let is_covered =
+            |stuck: &Run| explained.is_some_and(|run| run.job == stuck.job) && !self.has_old_template(stuck);
+        let stuck = self.stuck_run().filter(|stuck| !is_covered(stuck));
+        let facts = self.facts(None);
+        for run in blocker.into_iter().chain(stuck) {
+            let Some(job) = self.snapshot.job_of(run) else { continue };
+            if !steps.deletes(run) && !facts.may_be_healthy(&job.key.name) {
+                steps.hung.push(run);
+            }
+        }
+        steps
+    }
+
+    /// Whether a pause that the command `resume` ends is what keeps the runs from starting.
+    pub(super) fn needs_resume(&self, health: Health) -> bool {
+        if self.cronjob.deleting {
+            return false;
+        }
+        match health {
+            Health::Invalid => false,
+            Health::Suspended => true,
+            Health::Paused => {
+                self.cronjob.policy().pause_until.is_some_and(|until| until.resolve(self.zone) > self.now)
+            }
+            _ => self.cronjob.is_paused_after_failures(),
+        }
+    }
+}
