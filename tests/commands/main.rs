@@ -1,6 +1,7 @@
 //! The binaries as processes, and the files that deploy them.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
+mod advice;
 mod binary;
 mod causes;
 mod dashboard;
