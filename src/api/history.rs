@@ -456,7 +456,23 @@ impl Entry<'_> {
         let known = match reason {
             Reason::Pool | Reason::Dependency | Reason::Backlog => Reason::Superseded,
             Reason::UpstreamSkipped => Reason::Excluded,
-            _ => return self,
+            // Every release that has a run history knows these. A new reason must not be added here.
+            Reason::Forbid
+            | Reason::Suspended
+            | Reason::CreateFailed
+            | Reason::NameTaken
+            | Reason::InvalidAnnotation
+            | Reason::Deadline
+            | Reason::Superseded
+            | Reason::ScheduleChanged
+            | Reason::MaxActive
+            | Reason::Paused
+            | Reason::NotBefore
+            | Reason::NotAfter
+            | Reason::Excluded
+            | Reason::Calendar
+            | Reason::NoCatchUp
+            | Reason::Failures => return self,
         };
         Self { reason: Some(known.as_str()), waited: self.reason, ..self }
     }

@@ -95,17 +95,28 @@ named! {
 impl Reason {
     /// Whether a policy annotation asks for the skip. Such a run does not count as missed.
     pub(crate) fn by_policy(self) -> bool {
-        matches!(
-            self,
+        match self {
             Self::Paused
-                | Self::NotBefore
-                | Self::NotAfter
-                | Self::Excluded
-                | Self::Calendar
-                | Self::NoCatchUp
-                | Self::Failures
-                | Self::UpstreamSkipped
-        )
+            | Self::NotBefore
+            | Self::NotAfter
+            | Self::Excluded
+            | Self::Calendar
+            | Self::NoCatchUp
+            | Self::Failures
+            | Self::UpstreamSkipped => true,
+            Self::Forbid
+            | Self::Suspended
+            | Self::CreateFailed
+            | Self::NameTaken
+            | Self::InvalidAnnotation
+            | Self::Deadline
+            | Self::Superseded
+            | Self::ScheduleChanged
+            | Self::MaxActive
+            | Self::Pool
+            | Self::Dependency
+            | Self::Backlog => false,
+        }
     }
 
     /// Whether a user asked for the skip: with a policy annotation, by suspending the CronJob or by editing its

@@ -1,9 +1,10 @@
 //! The chart's values for receivers, the heartbeat and proxies.
 
+use cronjob_controller::notify::ReceiverType;
 use serde_json::{Value, json};
 
 use crate::deployment::chart::{configuration, takes_its_flags};
-use crate::deployment::objects::{charted, object, parse, template, text};
+use crate::deployment::objects::{CHART, charted, object, parse, read, template, text};
 use crate::support::process::run;
 
 pub(crate) const NOTIFYING: [&str; 6] = [
@@ -26,6 +27,14 @@ fn mounted(pod: &Value, path: &str) -> String {
     assert!(mount["subPath"].is_null(), "{path} would not rotate");
     assert_eq!(secret["optional"], true, "the Pod would not start without {path}");
     format!("{}/{}", text(&secret["secretName"]), text(&find(&secret["items"], "path", file).unwrap()["key"]))
+}
+
+#[test]
+fn the_chart_accepts_exactly_the_types_of_receiver_that_the_controller_has() {
+    let chart: Value = read(&format!("{CHART}/values.schema.json")).parse().unwrap();
+    let receiver = &chart["properties"]["notifications"]["properties"]["receivers"]["items"];
+    let code = schemars::schema_for!(ReceiverType);
+    assert_eq!(&receiver["properties"]["type"]["enum"], code.get("enum").unwrap());
 }
 
 #[test]
