@@ -12,7 +12,7 @@ use crate::deployment::objects::{
     CHART, charted, charted_text, files, installed, name, names, object, parse, printed, read, rights, root, run,
     template, text, texts,
 };
-use crate::deployment::watchdog::watched;
+use crate::deployment::watchdog::{selects, watched};
 use crate::support::binaries::find;
 
 /// Everything that the chart can make.
@@ -86,10 +86,27 @@ fn the_chart_renders_the_objects_of_the_optional_components() {
         "metrics.serviceMonitor.create=true",
         "metrics.prometheusRule.create=true",
         "networkPolicy.create=true",
+        // Kustomize has no hooks, and so needs no NetworkPolicy for one.
+        "uninstallCheck.create=false",
     ];
     let (chart, components) = (charted("cronjob-controller", &values), all_components());
     let without_namespace = components.iter().filter(|object| object["kind"] != "Namespace");
     assert_equal(&comparables(&chart), &comparables(without_namespace));
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn a_network_policy_lets_every_pod_of_the_chart_reach_the_api_server() {
+    let objects = parse(&charted_text("cronjob-controller", &watched(&[])));
+    let workloads = Vec::from_iter(objects.iter().filter(|object| object["spec"]["template"].is_object()));
+    assert_eq!(workloads.len(), 3, "the replicas, the watchdog and the pre-delete hook");
+    for workload in workloads {
+        let mut policies = objects.iter().filter(|object| object["kind"] == "NetworkPolicy");
+        let pod = &workload["spec"]["template"];
+        let policy = policies.find(|policy| selects(&policy["spec"]["podSelector"]["matchLabels"], pod));
+        let egress = &policy.unwrap_or_else(|| panic!("no NetworkPolicy selects {}", name(workload)))["spec"]["egress"];
+        assert!(egress.to_string().contains(r#""port":6443"#), "{}: {egress}", name(workload));
+    }
 }
 
 #[test]

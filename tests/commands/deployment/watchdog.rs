@@ -19,7 +19,7 @@ fn pod(objects: &[Value]) -> &Value {
     &object(objects, WATCHDOG)["spec"]["template"]
 }
 
-fn selects(selector: &Value, pod: &Value) -> bool {
+pub(crate) fn selects(selector: &Value, pod: &Value) -> bool {
     map(selector).iter().all(|(key, value)| pod["metadata"]["labels"][key] == *value)
 }
 

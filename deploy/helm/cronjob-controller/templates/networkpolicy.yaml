@@ -70,4 +70,21 @@ spec:
   egress:
     {{- include "cc.egress" . | nindent 4 }}
 {{- end }}
+{{- if include "cc.hasUninstallCheck" . }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: "{{ include "cc.fullname" . }}-uninstall-check"
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "cc.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "cc.uninstallCheckSelector" . | nindent 6 }}
+  policyTypes: ["Ingress", "Egress"]
+  egress:
+    {{- include "cc.egress" . | nindent 4 }}
+{{- end }}
 {{- end }}

@@ -1,4 +1,14 @@
-{{- if and (.Values.uninstallCheck).create (not (include "cc.observer" .)) }}
+{{- define "cc.hasUninstallCheck" -}}
+{{- if and (.Values.uninstallCheck).create (not (include "cc.observer" .)) -}}true{{- end -}}
+{{- end -}}
+
+{{- /* Another name keeps the Pod out of the Service and the PodDisruptionBudget. */ -}}
+{{- define "cc.uninstallCheckSelector" -}}
+app.kubernetes.io/name: uninstall-check
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- if include "cc.hasUninstallCheck" . }}
 {{- $contexts := include "cc.securityContexts" . | fromYaml }}
 apiVersion: batch/v1
 kind: Job
@@ -16,8 +26,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- /* Another name keeps the Pod out of the Service and the PodDisruptionBudget. */}}
-        {{- $own := dict "app.kubernetes.io/name" "uninstall-check" "app.kubernetes.io/component" "uninstall-check" }}
+        {{- $own := set (include "cc.uninstallCheckSelector" . | fromYaml) "app.kubernetes.io/component" "uninstall-check" }}
         {{- toYaml (merge $own (.Values.podLabels | default dict) (include "cc.podLabels" . | fromYaml)) | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations:
