@@ -34,7 +34,7 @@ uninstallCheck:
 # cronJobs: marked, a default receiver other than Healthchecks, leader election, rbac.create and serviceAccount.create.
 watchdog:
   create: true
-  # Needs `list` on ResourceQuotas for the user who runs Helm.
+  # Needs `list` on ResourceQuotas and LimitRanges for the user who runs Helm.
   checkQuota: true
   # Merged over requests of 10m and 32Mi, a memory limit of 128Mi, and the replicas' CPU limit if they have one.
   resources: {}

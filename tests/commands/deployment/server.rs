@@ -82,6 +82,7 @@ async fn a_real_server_accepts_the_other_manifests() {
     helm_installs_upgrades_rolls_back_and_removes(&plane);
     an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(&plane);
     the_watchdog_is_added_only_if_a_quota_leaves_room_for_a_rolling_update(&plane);
+    an_install_fails_at_once_if_and_only_if_a_quota_requires_what_its_pods_would_lack(&plane);
 }
 
 fn is_created_without_a_warning_and_twice_is_once(plane: &ControlPlane) {
@@ -208,9 +209,20 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
     run("upgrade", &["--set=cronJobs=marked"]).unwrap();
 }
 
-fn the_watchdog_is_added_only_if_a_quota_leaves_room_for_a_rolling_update(plane: &ControlPlane) {
+/// Tries an install with a watchdog in the namespace `tight`, beside a quota with these `hard` limits.
+fn install_beside_quota(plane: &ControlPlane, hard: &str, values: &str) -> Result<(), String> {
     let receivers =
         r#"--set-json=notifications.receivers=[{"name":"a","type":"slack","secretName":"a","default":true}]"#;
+    plane.kubectl_ok(&["create", "quota", "q", "-n", "tight", "--hard", hard]);
+    let mut helm = Command::new(find("helm"));
+    helm.env_clear().env("HOME", plane.path("")).env("KUBECONFIG", plane.admin_kubeconfig()).current_dir(root());
+    helm.args(["install", "tight", CHART, "-n", "tight", "--dry-run=server", "--set=cronJobs=marked,replicaCount=2"]);
+    let output = helm.args([receivers, "--set", values]).output().unwrap();
+    plane.kubectl_ok(&["delete", "quota", "q", "-n", "tight"]);
+    if output.status.success() { Ok(()) } else { Err(spoken(&output).1) }
+}
+
+fn the_watchdog_is_added_only_if_a_quota_leaves_room_for_a_rolling_update(plane: &ControlPlane) {
     plane.kubectl_ok(&["create", "namespace", "tight"]);
     for (hard, is_checked, needed) in [
         ("pods=3", true, Some("4")),
@@ -219,24 +231,41 @@ fn the_watchdog_is_added_only_if_a_quota_leaves_room_for_a_rolling_update(plane:
         ("cpu=150m", true, Some("0.16")),
         ("pods=4,limits.memory=1664Mi,requests.cpu=160m,memory=1Ti,services=1", true, None),
     ] {
-        plane.kubectl_ok(&["create", "quota", "q", "-n", "tight", "--hard", hard]);
-        let mut helm = Command::new(find("helm"));
-        helm.env_clear().env("HOME", plane.path("")).env("KUBECONFIG", plane.admin_kubeconfig()).current_dir(root());
-        helm.args([
-            "install",
-            "tight",
-            CHART,
-            "-n",
-            "tight",
-            "--dry-run=server",
-            "--set=cronJobs=marked,replicaCount=2",
-        ]);
-        let output = helm.arg(receivers).arg(format!("--set=watchdog.checkQuota={is_checked}")).output().unwrap();
-        let error = spoken(&output).1;
-        assert_eq!(output.status.success(), needed.is_none(), "{hard}: {error}");
-        assert!(needed.is_none_or(|needed| error.contains(&format!("Raise it to {needed},"))), "{error}");
-        plane.kubectl_ok(&["delete", "quota", "q", "-n", "tight"]);
+        let result = install_beside_quota(plane, hard, &format!("watchdog.checkQuota={is_checked}"));
+        match (result, needed) {
+            (Ok(()), None) => {}
+            (Err(error), Some(needed)) if error.contains(&format!("Raise it to {needed},")) => {}
+            (result, _) => panic!("{hard}: {result:?}"),
+        }
     }
+}
+
+fn an_install_fails_at_once_if_and_only_if_a_quota_requires_what_its_pods_would_lack(plane: &ControlPlane) {
+    let assert_asks_for = |value: &str, hard: &str, values: &str| {
+        let error = install_beside_quota(plane, hard, values).unwrap_err();
+        assert!(error.contains(&format!("Set the value {value}.")), "{error}");
+    };
+    assert_asks_for("resources.limits.cpu", "limits.cpu=8", "");
+    assert_asks_for("resources.requests.cpu", "cpu=8", "resources.requests.cpu=null");
+    for (hard, values) in [
+        ("limits.cpu=8", "resources.limits.cpu=1"),
+        ("limits.cpu=8", "watchdog.checkQuota=false"),
+        ("requests.memory=8Gi", "resources.requests.memory=null"),
+        ("limits.ephemeral-storage=1Gi", ""),
+    ] {
+        assert_eq!(install_beside_quota(plane, hard, values), Ok(()), "{hard} {values}");
+    }
+
+    let apply_limit_range = |limit: Value| {
+        let range = json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "r", "namespace": "tight"},
+            "spec": {"limits": [limit]}});
+        quiet(plane, &["apply", "-f", &list(plane, "range.json", &[range]).display().to_string()]);
+    };
+    apply_limit_range(json!({"type": "Container", "defaultRequest": {"cpu": "10m"}}));
+    assert_asks_for("resources.limits.cpu", "limits.cpu=8", "");
+    // The API server makes a maximum the default.
+    apply_limit_range(json!({"type": "Container", "max": {"cpu": "1"}}));
+    assert_eq!(install_beside_quota(plane, "limits.cpu=8", ""), Ok(()));
 }
 
 fn the_pod_is_admitted_under_the_restricted_profile(plane: &ControlPlane) {

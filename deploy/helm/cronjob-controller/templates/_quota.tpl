@@ -6,6 +6,30 @@
 {{- mulf (trimSuffix $suffix $text) (get $factors $suffix | default 1) 1000 -}}
 {{- end -}}
 
+{{- /* Fails if .quota rejects the replicas' Pods because neither the values nor a LimitRange give them .resource. */ -}}
+{{- define "cc.checkRequiredResource" -}}
+{{- $name := trimPrefix "requests." .resource | trimPrefix "limits." -}}
+{{- $isLimit := hasPrefix "limits." .resource -}}
+{{- $resources := .root.Values.resources | default dict -}}
+{{- /* A limit is also the default for the request. */ -}}
+{{- $given := ternary (list $resources.limits) (list $resources.limits $resources.requests) $isLimit -}}
+{{- $isMissing := has $name (list "cpu" "memory") -}}
+{{- range $given }}{{ if hasKey (. | default dict) $name }}{{ $isMissing = false }}{{ end }}{{ end -}}
+{{- if $isMissing -}}
+{{- range (lookup "v1" "LimitRange" .root.Release.Namespace "").items -}}
+{{- range .spec.limits -}}
+{{- if hasKey (ternary .default .defaultRequest $isLimit | default dict) $name }}{{ $isMissing = false }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- /* Replicas that run without it get it from an admission webhook. */ -}}
+{{- if and $isMissing (not ((lookup "apps/v1" "Deployment" .root.Release.Namespace (include "cc.fullname" .root)).status).availableReplicas) -}}
+{{- $value := printf "resources.%s.%s" (ternary "limits" "requests" $isLimit) $name -}}
+{{- $problem := printf "ResourceQuota %s rejects a Pod without %s, and no LimitRange has a default." .quota .resource -}}
+{{- fail (printf "%s Set the value %s. If an admission webhook adds it, pass --set watchdog.checkQuota=false" $problem $value) -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* Fails if a new watchdog would take the room that a quota leaves for a rolling update. Every later upgrade would hang. */ -}}
 {{- define "cc.checkQuota" -}}
 {{- if not (lookup "apps/v1" "Deployment" .Release.Namespace (include "cc.watchdogName" .)) -}}
@@ -15,6 +39,7 @@
 {{- range $quota := (lookup "v1" "ResourceQuota" .Release.Namespace "").items -}}
 {{- if not (or $quota.spec.scopes $quota.spec.scopeSelector) -}}
 {{- range $resource, $hard := $quota.spec.hard -}}
+{{- include "cc.checkRequiredResource" (dict "root" $ "quota" $quota.metadata.name "resource" $resource) -}}
 {{- $section := hasPrefix "limits." $resource | ternary "limits" "requests" -}}
 {{- $use := dict -}}
 {{- range $pod, $resources := $pods -}}
