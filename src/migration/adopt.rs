@@ -51,7 +51,7 @@ pub(crate) async fn adopt(
                  its Lease with --lease, or pass --force",
                 installation.lease
             ),
-            Err(failure) => report.warning(format!("cannot check that the controller is running: {failure}")),
+            Err(failure) => report.warning(format!("cannot check that the controller is running (see --lease): {failure}")),
         }
     }
     if let Some(installation) = installation {
@@ -104,10 +104,10 @@ async fn runnable(
         if !reviews.contains_key(&review) {
             let missing = missing_permissions(client, &installation.service_account, Some(namespace), &review.1).await;
             let warn = |failure| report.warning(format!("cannot check the permissions in {namespace}: {failure}"));
-            reviews.insert(review.clone(), missing.map_err(warn).unwrap_or_default().join(", "));
+            reviews.insert(review.clone(), missing.map_err(warn).unwrap_or_default());
         }
         let missing = reviews.get(&review).filter(|missing| !missing.is_empty());
-        let denied = missing.map(|permissions| format!("{account} may not {permissions} there"));
+        let denied = missing.map(|missing| format!("{account} may not {missing} there{}", missing.remedy()));
         let obstacle = denied.or_else(|| policy_errors(&entry, &calendars).next().map(ToString::to_string));
         match obstacle {
             Some(why) => report.error(format!("{entry} would not run: {why}. To adopt it anyway, pass --force")),

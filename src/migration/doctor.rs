@@ -63,7 +63,7 @@ pub(crate) async fn check_installation(
                 absent.absent_since().map(|at| format!(" (no leader since {})", rfc3339(at, 0))).unwrap_or_default();
             report.error(format!("no controller holds the Lease {lease}{since}; check the Deployment, or --lease"));
         }
-        Err(failure) => report.warning(format!("cannot check the leader: {failure}")),
+        Err(failure) => report.warning(format!("cannot check the leader (see --lease): {failure}")),
     }
     let read_at = installation.clock.wall();
     let cronjobs = scope.cronjobs(client, &Selection::All, Purpose::Migration, report).await?;

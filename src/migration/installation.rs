@@ -1,6 +1,8 @@
 //! Identifies an installation of the controller, lists the RBAC permissions that its service account needs, and checks
 //! them with access reviews.
 
+use std::fmt;
+
 use k8s_openapi::api::core::v1::ServiceAccount;
 use serde_json::json;
 
@@ -37,7 +39,11 @@ impl Installation {
     /// Names the service account for a message about its permissions.
     pub(super) async fn describe_account(&self, client: &Client) -> String {
         let remark = if self.lacks_account(client).await { "which does not exist; " } else { "" };
-        format!("service account {} ({remark}see --service-account)", self.service_account)
+        let advice = match self.workload {
+            Some(_) => "see --service-account",
+            None => "no installation was found, so name its Lease with --lease, or see --service-account",
+        };
+        format!("service account {} ({remark}{advice})", self.service_account)
     }
 
     /// The command that releases a CronJob and waits for the Jobs of this installation's Job controller.
@@ -125,13 +131,39 @@ pub(super) fn history_rules(flavor: Flavor) -> Vec<Rule> {
     resources.iter().map(|resource| (wire(flavor).group, *resource, &["patch"][..])).collect()
 }
 
+/// Permissions that a service account lacks. They are displayed as a list.
+#[derive(Default)]
+pub(super) struct MissingPermissions(Vec<(Rule, &'static str)>);
+
+impl MissingPermissions {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// A clause that names the chart value which grants them. It is empty unless they include those for calendars.
+    pub(super) fn remedy(&self) -> &'static str {
+        let lacks_calendars = self.0.iter().any(|(rule, _)| *rule == CALENDAR_RULE);
+        if lacks_calendars { "; calendars need the chart value rbac.calendars" } else { "" }
+    }
+}
+
+impl fmt::Display for MissingPermissions {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut permissions = Vec::new();
+        for ((group, target, _), verb) in &self.0 {
+            permissions.push(format!("{verb} {target} ({})", if group.is_empty() { "core" } else { group }));
+        }
+        formatter.write_str(&permissions.join(", "))
+    }
+}
+
 /// The permissions in `rules` that a service account lacks, in one namespace or cluster-wide.
 pub(super) async fn missing_permissions(
     client: &Client,
     account: &ObjectKey,
     namespace: Option<&str>,
     rules: &[Rule],
-) -> Result<Vec<String>, ApiFailure> {
+) -> Result<MissingPermissions, ApiFailure> {
     const API: &str = "/apis/authorization.k8s.io/v1";
     // A namespace administrator may create a LocalSubjectAccessReview, but not a SubjectAccessReview.
     let path = match namespace {
@@ -142,7 +174,7 @@ pub(super) async fn missing_permissions(
     let own_group = format!("system:serviceaccounts:{}", account.namespace);
     let groups = ["system:authenticated", "system:serviceaccounts", &own_group];
     let mut missing = Vec::new();
-    for &(group, target, verbs) in rules {
+    for rule @ & (group, target, verbs) in rules {
         let (resource, subresource) = target.split_once('/').unwrap_or((target, ""));
         for verb in verbs {
             let attributes = json!({
@@ -151,9 +183,9 @@ pub(super) async fn missing_permissions(
             let spec = json!({"user": user, "groups": groups, "resourceAttributes": attributes});
             let review = json!({"metadata": {"namespace": namespace}, "spec": spec});
             if client.review(&path, &review).await?["status"]["allowed"] != true {
-                missing.push(format!("{verb} {target} ({})", if group.is_empty() { "core" } else { group }));
+                missing.push((*rule, *verb));
             }
         }
     }
-    Ok(missing)
+    Ok(MissingPermissions(missing))
 }

@@ -61,9 +61,9 @@ impl NeededPermissions {
             match missing_permissions(client, account, namespace, &self.required).await {
                 Ok(missing) if missing.is_empty() => report.info(format!("permissions: complete in {location}")),
                 Ok(missing) => report.error(format!(
-                    "{} lacks in {location}: {}",
+                    "{} lacks in {location}: {missing}{}",
                     installation.describe_account(client).await,
-                    missing.join(", ")
+                    missing.remedy()
                 )),
                 Err(failure) => {
                     report.warning(format!("cannot check the permissions in {location}: {failure}"));
@@ -71,7 +71,7 @@ impl NeededPermissions {
                 }
             }
             for (rules, consequence) in &self.optional {
-                match missing_permissions(client, account, namespace, rules).await.map(|missing| missing.join(", ")) {
+                match missing_permissions(client, account, namespace, rules).await {
                     Ok(missing) if missing.is_empty() => {}
                     Ok(missing) => {
                         report.info(format!("optional, not granted in {location}: {missing}; {consequence}"))

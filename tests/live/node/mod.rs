@@ -18,6 +18,7 @@ mod receiver;
 mod recording;
 mod replica;
 mod starts;
+mod team;
 mod upgrade;
 pub(crate) mod workload;
 
@@ -44,6 +45,9 @@ const README: &str = "readme";
 /// Runs second, with an installation of its own.
 const UPGRADE: &str = "upgrade";
 
+/// Runs third, with an installation of its own.
+const TEAM: &str = "team";
+
 /// Starts beside `CASES`, and disturbs the installation once they have ended.
 const LIFECYCLE: &str = "lifecycle";
 
@@ -51,7 +55,7 @@ const LIFECYCLE: &str = "lifecycle";
 const MANIFEST: &str = "manifest";
 
 fn selected_cases() -> Vec<String> {
-    let known: Vec<_> = CASES.iter().map(|(name, _)| *name).chain([README, UPGRADE, LIFECYCLE, MANIFEST]).collect();
+    let known: Vec<_> = CASES.iter().map(|(name, _)| *name).chain([README, UPGRADE, TEAM, LIFECYCLE, MANIFEST]).collect();
     let selection = std::env::var("CRONJOB_NODE_CASES").unwrap_or_else(|_| known.join(","));
     let check = |name: &&str| assert!(known.contains(name), "CRONJOB_NODE_CASES: {name:?} is not one of {known:?}");
     selection.split(',').inspect(check).map(str::to_owned).collect()
@@ -68,6 +72,9 @@ fn the_managed_preset_runs_containers_on_a_real_node() {
     }
     if is_selected(UPGRADE) {
         upgrade::an_upgrade_and_a_rollback_lose_and_repeat_nothing(&node.create_namespace(UPGRADE));
+    }
+    if is_selected(TEAM) {
+        team::a_team_installs_with_the_role_that_the_manual_prints(&node);
     }
     installation::install(&node);
 
