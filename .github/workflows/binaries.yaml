@@ -30,9 +30,19 @@ jobs:
           rustup target add "$TARGET"
       - if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install -y musl-tools
-      # The other runners come with kubectl.
-      - if: runner.os == 'macOS'
-        run: brew install kubernetes-cli
+      # The other runners come with kubectl. On Intel Macs, Homebrew would compile it and Go.
+      - name: Install kubectl
+        if: runner.os == 'macOS'
+        env:
+          ARCHITECTURE: ${{ runner.arch == 'ARM64' && 'arm64' || 'amd64' }}
+        run: |
+          version=$(sed -n 's/^packaged_kubernetes=//p' .ci/stages)
+          mkdir "$RUNNER_TEMP/kubectl" && cd "$RUNNER_TEMP/kubectl"
+          curl --fail --silent --show-error --location --retry 3 --remote-name-all \
+            "https://dl.k8s.io/release/v$version/bin/darwin/$ARCHITECTURE/kubectl"{,.sha256}
+          echo "$(cat kubectl.sha256)  kubectl" | shasum --algorithm 256 --check
+          chmod +x kubectl
+          echo "$PWD" >>"$GITHUB_PATH"
       - run: deploy/release/build "$TARGET" binaries
       - run: .ci/smoke "binaries/$TARGET"
       - if: inputs.profile == 'dist'

@@ -28,7 +28,7 @@ jobs:
         env:
           TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
         run: |
-          version=$(deploy/release/version ${TAG:+"$TAG"})
+          version=$(deploy/release/version ${TAG:+"$TAG" "$URL"})
           printf '%s\n' "version=$version" "image=$REGISTRY/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
   ci:
     needs: version

@@ -14,7 +14,7 @@ use super::worker::{classify, error_text};
 use super::{Notifier, Request};
 use crate::model::WallTime;
 
-const RUNBOOKS: &str = "https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md";
+const RUNBOOKS: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/operations.md");
 /// The pauses between the attempts to send a notice to one receiver.
 const RETRY_AFTER: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(4), Duration::from_secs(8)];
 /// How long the alert of a notice fires. An alarm repeats its alert well within this time.

@@ -4,5 +4,6 @@
 mod architecture;
 mod documents;
 mod image;
+mod release;
 mod version;
 mod workflows;
