@@ -51,7 +51,9 @@ pub(crate) async fn adopt(
                  its Lease with --lease, or pass --force",
                 installation.lease
             ),
-            Err(failure) => report.warning(format!("cannot check that the controller is running (see --lease): {failure}")),
+            Err(failure) => {
+                report.warning(format!("cannot check that the controller is running (see --lease): {failure}"))
+            }
         }
     }
     if let Some(installation) = installation {

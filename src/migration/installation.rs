@@ -174,7 +174,7 @@ pub(super) async fn missing_permissions(
     let own_group = format!("system:serviceaccounts:{}", account.namespace);
     let groups = ["system:authenticated", "system:serviceaccounts", &own_group];
     let mut missing = Vec::new();
-    for rule @ & (group, target, verbs) in rules {
+    for rule @ &(group, target, verbs) in rules {
         let (resource, subresource) = target.split_once('/').unwrap_or((target, ""));
         for verb in verbs {
             let attributes = json!({

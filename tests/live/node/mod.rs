@@ -55,7 +55,8 @@ const LIFECYCLE: &str = "lifecycle";
 const MANIFEST: &str = "manifest";
 
 fn selected_cases() -> Vec<String> {
-    let known: Vec<_> = CASES.iter().map(|(name, _)| *name).chain([README, UPGRADE, TEAM, LIFECYCLE, MANIFEST]).collect();
+    let known: Vec<_> =
+        CASES.iter().map(|(name, _)| *name).chain([README, UPGRADE, TEAM, LIFECYCLE, MANIFEST]).collect();
     let selection = std::env::var("CRONJOB_NODE_CASES").unwrap_or_else(|_| known.join(","));
     let check = |name: &&str| assert!(known.contains(name), "CRONJOB_NODE_CASES: {name:?} is not one of {known:?}");
     selection.split(',').inspect(check).map(str::to_owned).collect()
