@@ -15,15 +15,19 @@ const PODS: &str = "/api/v1/namespaces/default/pods";
 
 /// Creates the Pod `p` of the only Job, with its container in `state`.
 pub(crate) async fn create_pod(world: &World, api: Api, phase: &str, state: Value) {
+    create_pod_with_policy(world, api, "Never").await;
+    set_pod(world, phase, state).await;
+}
+
+pub(crate) async fn create_pod_with_policy(world: &World, api: Api, restart_policy: &str) {
     let job = world.list(api.jobs()).await.pop().unwrap()["metadata"].take();
     let label = if api.group == "batch" { "job-name" } else { "volcano.sh/job-name" };
     let owner = json!({"apiVersion": api.jobs().api_version(), "kind": "Job", "name": job["name"], "uid": job["uid"], "controller": true});
     let container = json!({"name": "main", "image": "report:v9", "resources": {"limits": {"memory": "24Mi"}}});
     let pod = json!({"apiVersion": "v1", "kind": "Pod", 
-        "spec": {"restartPolicy": "Never", "nodeName": "node", "containers": [container]},
+        "spec": {"restartPolicy": restart_policy, "nodeName": "node", "containers": [container]},
         "metadata": {"name": "p", "labels": {label: job["name"]}, "ownerReferences": [owner]}});
     world.request(Method::POST, PODS, &pod).await.unwrap();
-    set_pod(world, phase, state).await;
 }
 
 pub(crate) async fn set_pod(world: &World, phase: &str, state: Value) {

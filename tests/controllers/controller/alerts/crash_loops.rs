@@ -2,7 +2,7 @@
 
 use super::logs::{LINE, LOG};
 use super::*;
-use crate::controller::causes::create_pod;
+use crate::controller::causes::{create_pod_with_policy, set_pod};
 
 const VOLCANO: Api = APIS[1];
 const POD: &str = "/api/v1/namespaces/default/pods/p";
@@ -43,7 +43,8 @@ impl Scene {
 
     async fn start_pod(&self, time: &str) {
         self.until(time).await;
-        create_pod(&self.world, self.api, "Running", running(time)).await;
+        create_pod_with_policy(&self.world, self.api, "OnFailure").await;
+        set_pod(&self.world, "Running", running(time)).await;
         self.world.sandbox.set_log("default", "p", "main", LOG);
     }
 
