@@ -22,9 +22,10 @@ use crate::util::lock::Mutex;
 
 /// The time between two turns, for 25 writes a second.
 const INTERVAL: Duration = Duration::from_millis(40);
-const MOST_TURNS: usize = 6;
-/// A webhook that hangs for one namespace leaves turns for the others.
-const MOST_TURNS_OF_NAMESPACE: usize = 3;
+/// How many namespaces may have a turn at once. A webhook that hangs for fewer does not hold up the others.
+const MOST_NAMESPACES: usize = 6;
+/// How many further turns those namespaces share, so that a single large one is not limited to one write at a time.
+const MOST_FURTHER_TURNS: usize = 2;
 /// How often to look for a turn that has ended or was not used.
 const CHECK_EVERY: Duration = Duration::from_millis(10);
 
@@ -38,6 +39,17 @@ struct PaceState {
     next_turn_at: Instant,
     /// The namespace of each turn that has not ended.
     taken: Vec<Arc<str>>,
+}
+
+impl PaceState {
+    fn has_room_for(&self, namespace: &Arc<str>) -> bool {
+        let namespaces = BTreeSet::from_iter(&self.taken);
+        if namespaces.contains(namespace) {
+            self.taken.len() - namespaces.len() < MOST_FURTHER_TURNS
+        } else {
+            namespaces.len() < MOST_NAMESPACES
+        }
+    }
 }
 
 /// Permits one reconcile to write a first history. It ends when it is dropped.
@@ -55,8 +67,7 @@ impl HistoryPace {
 
     fn try_take(self: &Arc<Self>, namespace: &Arc<str>) -> Option<Box<Turn>> {
         let (mut state, now) = (self.state.lock(), self.clock.mono());
-        let of_namespace = state.taken.iter().filter(|taken| *taken == namespace).count();
-        if now < state.next_turn_at || state.taken.len() >= MOST_TURNS || of_namespace >= MOST_TURNS_OF_NAMESPACE {
+        if now < state.next_turn_at || !state.has_room_for(namespace) {
             return None;
         }
         state.next_turn_at = now + INTERVAL;
@@ -122,8 +133,8 @@ impl Queue {
     fn grant(&mut self, pace: &Arc<HistoryPace>) -> Option<ObjectKey> {
         let from_last = self.sleeping.range(self.last_served.clone()..);
         let later = from_last.filter(|(namespace, _)| **namespace != self.last_served);
-        // Each namespace that is passed over has turns, so one more than there are turns is enough.
-        let mut candidates = later.chain(&self.sleeping).take(MOST_TURNS + 1);
+        // Each namespace that is passed over has a turn, so one more than may have one is enough.
+        let mut candidates = later.chain(&self.sleeping).take(MOST_NAMESPACES + 1);
         let (cronjob, turn) = candidates.find_map(|(namespace, names)| {
             let cronjob = ObjectKey::new(namespace.clone(), names.first()?.clone());
             Some((cronjob, pace.try_take(namespace)?))

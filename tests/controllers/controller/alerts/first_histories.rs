@@ -73,18 +73,22 @@ async fn a_slow_server_gets_few_writes_at_a_time_and_none_is_repeated() {
     cluster.delay_writes(SECOND / 2, None);
     let replica = cluster.start(&[], SECOND);
     cluster.world().pass(SECOND * 10).await;
-    assert!((100..=120).contains(&cluster.stored("").await), "{}", cluster.stored("").await);
+    // Eight at a time are sixteen a second.
+    assert!((140..=160).contains(&cluster.stored("").await), "{}", cluster.stored("").await);
     cluster.world().pass(SECOND * 20).await;
     assert_eq!(cluster.stored("").await, 300);
     assert!(reconciles(&replica) <= 900.0, "{}", reconciles(&replica));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_webhook_that_hangs_for_one_namespace_does_not_hold_up_the_others() {
+async fn a_webhook_that_hangs_for_five_namespaces_does_not_hold_up_the_others() {
     let mut cluster = Cluster::empty().await;
-    cluster.add_cronjobs("hanging", "hanging", 100, EVENING).await;
+    for number in 0..5 {
+        let namespace = format!("hanging-{number}");
+        cluster.add_cronjobs(&namespace, &namespace, 20, EVENING).await;
+        cluster.delay_writes(SECOND * 30, Some(&namespace));
+    }
     cluster.add_cronjobs("other", "other", 100, EVENING).await;
-    cluster.delay_writes(SECOND * 30, Some("hanging"));
     let _replica = cluster.start(&[], SECOND);
     cluster.world().pass(SECOND * 5).await;
     assert_eq!([cluster.stored("hanging").await, cluster.stored("other").await], [0, 100]);
