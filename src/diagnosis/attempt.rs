@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 
 use super::event::{CONTAINER_REASONS, SCHEDULING_REASONS, SETUP_REASONS};
 use super::probe::Probe;
-use super::sidecar::Lingering;
+use super::sidecar::{Lingering, has_work_started};
 use super::status::PodView;
 use super::{CrashLoop, Instance, StoredEvent, text};
 use crate::api::DecodeError;
@@ -48,6 +48,8 @@ pub(crate) struct PodAttempt {
     pub(crate) created: Option<WallTime>,
     /// When its first container started.
     pub(crate) started: Option<WallTime>,
+    /// Whether a container other than the init containers and sidecars has started.
+    pub(crate) has_work_started: bool,
     pub(crate) ended: Option<WallTime>,
     pub(crate) restarts: u32,
     /// The container that is running, or was when the Pod was stopped, and when it started.
@@ -161,6 +163,7 @@ impl PodAttempt {
             node: if grace_end.is_some() { view.pod.spec.node_name.clone() } else { None },
             created: metadata.creation_time(),
             started: view.started(),
+            has_work_started: has_work_started(view.pod),
             ended: if has_ended { view.last_end() } else { None },
             restarts: view.restarts(),
             running: view.running(),

@@ -54,8 +54,7 @@ impl Lingering {
         let statuses = &pod.status.container_statuses;
         let running = statuses.iter().find(|status| status.state.running.is_some())?;
 
-        let annotated = pod.metadata.annotation(DEFAULT_CONTAINER);
-        let annotated = annotated.filter(|name| statuses.iter().any(|status| *status.name == **name));
+        let annotated = annotated_container(pod);
         let main = main_containers(pod, annotated);
         if !main.iter().any(|status| has_finished(view, status)) {
             return None;
@@ -101,6 +100,29 @@ impl Lingering {
             ..FailureKind::Sidecar.into()
         })
     }
+}
+
+/// Whether a container that may do the Pod's work has ever started. That includes the first container whatever its name,
+/// unless it is a well-known proxy.
+pub(super) fn has_work_started(pod: &WirePod) -> bool {
+    let first = pod.spec.containers.iter().find(|container| !PROXIES.contains(&&*container.name));
+    let mut containers = main_containers(pod, annotated_container(pod));
+    containers
+        .extend(pod.status.container_statuses.iter().filter(|it| first.is_some_and(|first| first.name == it.name)));
+    containers.into_iter().any(has_started)
+}
+
+fn has_started(status: &ContainerStatus) -> bool {
+    // The kubelet also reports a container as terminated if its Pod was deleted before it started.
+    let mut ends = [&status.state, &status.last_state].into_iter().filter_map(|state| state.terminated.as_ref());
+    let has_ended_a_run = ends.any(|end| end.started_at.is_some_and(|at| at.timestamp() > 0));
+    status.state.running.is_some() || status.restart_count > 0 || has_ended_a_run
+}
+
+/// The container that the Pod's annotation names as the main one, if it exists.
+fn annotated_container(pod: &WirePod) -> Option<&str> {
+    let name = pod.metadata.annotation(DEFAULT_CONTAINER)?;
+    pod.status.container_statuses.iter().any(|status| *status.name == *name).then_some(name)
 }
 
 /// The containers that do the Pod's work: the `annotated` one, or else those whose names do not suggest a sidecar, or

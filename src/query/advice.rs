@@ -79,9 +79,7 @@ impl Analysis<'_> {
             advice.extend(self.for_lost_output(run));
             advice.extend(self.for_aborted_job(run));
         }
-        if let Some(jobs) = &steps.unstarted {
-            advice.extend(self.for_unstarted_jobs(jobs));
-        }
+        advice.extend(self.for_old_templates(&steps));
         advice.extend(self.for_pile(&steps));
         for hung in &steps.hung {
             advice.extend(self.for_hung_job(hung));
@@ -93,6 +91,13 @@ impl Analysis<'_> {
         // Several Jobs can be stuck for the same reason.
         let mut seen = BTreeSet::new();
         advice.retain(|advice| seen.insert((advice.text.clone(), advice.command.clone())));
+        advice
+    }
+
+    /// For the Jobs that an edit of the CronJob helps only once they are deleted.
+    fn for_old_templates(&self, steps: &Steps<'_>) -> Vec<Advice> {
+        let mut advice = steps.unstarted.as_ref().map(|jobs| self.for_unstarted_jobs(jobs)).unwrap_or_default();
+        advice.extend(self.for_crash_loops(&steps.crashing));
         advice
     }
 
@@ -111,7 +116,7 @@ impl Analysis<'_> {
         let facts = self.facts(None);
         let Some(pile) = facts.pile() else { return Vec::new() };
         let Some(job) = self.snapshot.job_of(pile.oldest) else { return Vec::new() };
-        if self.now < pile.limit || steps.is_unstarted(pile.oldest) || self.for_lost_pod(pile.oldest).is_some() {
+        if self.now < pile.limit || steps.needs_new_template(pile.oldest) || self.for_lost_pod(pile.oldest).is_some() {
             return Vec::new();
         }
         let logs = format!("{} --job {}", self.command("logs"), job.key.name);
@@ -333,9 +338,10 @@ impl Analysis<'_> {
             }
             if let Some(blocker) = self.blocker_of(run) {
                 advice.extend(blocker.message.as_ref().map(|message| advise(format!("The active Job: {message}"))));
-                match &steps.unstarted {
-                    Some(jobs) if steps.is_unstarted(blocker) => advice.extend(self.for_unstarted_jobs(jobs)),
-                    _ => advice.extend(self.for_hung_job(blocker)),
+                if steps.needs_new_template(blocker) {
+                    advice.extend(self.for_old_templates(steps));
+                } else {
+                    advice.extend(self.for_hung_job(blocker));
                 }
                 if steps.is_outdated(blocker) || self.for_lost_pod(blocker).is_some() {
                     return advice;

@@ -148,13 +148,17 @@ impl Analysis<'_> {
         if !is_active && other.outcome != RunOutcome::Succeeded {
             return false;
         }
-        // A later Job that cannot start counts too, because the advice makes up for that one.
+        if steps.is_unstarted(other) {
+            return false;
+        }
         let is_later = other.scheduled_time >= run.last_time();
         match work {
             Work::Scheduled => is_later,
             Work::Range(..) => is_later && other.request.is_some(),
             Work::Backfill(at) => {
-                other.covers(*at) && !matches!(self.work_of(other), Work::Manual(_)) && !steps.is_unstarted(other)
+                // A user who backfills a time that has already succeeded wants it done again.
+                let was_done_before = other.ended().is_some_and(|end| end <= run.created());
+                other.covers(*at) && !matches!(self.work_of(other), Work::Manual(_)) && !was_done_before
             }
             Work::Manual(_) => false,
         }

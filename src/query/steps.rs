@@ -7,8 +7,10 @@ use super::{Health, Run};
 
 #[derive(Default)]
 pub(super) struct Steps<'a> {
-    /// The Jobs to delete because they cannot start. Their work is still to be done.
+    /// The Jobs to delete because they cannot start.
     pub(super) unstarted: Option<UnstartedJobs<'a>>,
+    /// The runs whose Jobs never end, because a container keeps crashing.
+    pub(super) crashing: Vec<&'a Run>,
     /// The runs whose Jobs block others or do not end, and are to be deleted if their work is not needed.
     pub(super) hung: Vec<&'a Run>,
     /// Whether the CronJob is to be resumed.
@@ -16,6 +18,7 @@ pub(super) struct Steps<'a> {
 }
 
 impl<'a> Steps<'a> {
+    /// The runs whose Jobs are to be deleted before they have done any work.
     pub(super) fn unstarted_runs(&self) -> &[&'a Run] {
         self.unstarted.as_ref().map_or(&[], |unstarted| &unstarted.runs)
     }
@@ -24,13 +27,18 @@ impl<'a> Steps<'a> {
         self.unstarted_runs().contains(&run)
     }
 
+    /// Whether the Job of `run` is to be deleted because an edit of the CronJob does not change it.
+    pub(super) fn needs_new_template(&self, run: &Run) -> bool {
+        self.crashing.contains(&run) || self.unstarted.as_ref().is_some_and(|jobs| jobs.contains(run))
+    }
+
     /// Whether `run` cannot start because of a mistake that the CronJob no longer has.
     pub(super) fn is_outdated(&self, run: &Run) -> bool {
-        self.is_unstarted(run) && self.unstarted.as_ref().is_some_and(UnstartedJobs::are_outdated)
+        self.unstarted.as_ref().is_some_and(|jobs| jobs.contains(run) && jobs.are_outdated())
     }
 
     pub(super) fn deletes(&self, run: &Run) -> bool {
-        self.is_unstarted(run) || self.hung.contains(&run)
+        self.needs_new_template(run) || self.hung.contains(&run)
     }
 }
 
@@ -42,13 +50,14 @@ impl Analysis<'_> {
             return steps;
         }
         let blocker = explained.and_then(|run| self.blocker_of(run));
+        let facts = self.facts(None);
         steps.unstarted = self.unstarted_jobs(blocker);
+        steps.crashing = self.running().filter(|run| !steps.deletes(run) && facts.is_in_crash_loop(run)).collect();
 
         // The advice on the explained run already says what to change, unless the CronJob has been corrected.
         let is_covered =
             |stuck: &Run| explained.is_some_and(|run| run.job == stuck.job) && !self.has_old_template(stuck);
         let stuck = self.stuck_run().filter(|stuck| !is_covered(stuck));
-        let facts = self.facts(None);
         for run in blocker.into_iter().chain(stuck) {
             let Some(job) = self.snapshot.job_of(run) else { continue };
             if !steps.deletes(run) && !facts.may_be_healthy(&job.key.name) {

@@ -49,6 +49,18 @@ impl Analysis<'_> {
         cause.is_disruption() && (names_value(template, "DisruptionTarget") || names_value(template, "PodEvicted"))
     }
 
+    /// For the Jobs of `runs`, in each of which a container keeps crashing.
+    pub(super) fn for_crash_loops(&self, runs: &[&Run]) -> Vec<Advice> {
+        let Some((oldest, name)) = runs.first().and_then(|run| Some((run, run.job.as_deref()?))) else {
+            return Vec::new();
+        };
+        let mut advice = Vec::from_iter(self.remedy(oldest));
+        advice.push(advise(format!("Job {name} keeps restarting, and nothing ends it unless an attempt succeeds.")));
+        advice.push(suggest("Read its logs", format!("{} --job {name}", self.command("logs"))));
+        advice.extend(self.for_partly_run_jobs(runs));
+        advice
+    }
+
     /// For an active Job that blocks other runs or does not end.
     pub(super) fn for_hung_job(&self, run: &Run) -> Vec<Advice> {
         let Some(job) = self.snapshot.job_of(run) else { return Vec::new() };

@@ -1,27 +1,33 @@
 //! Advice on Jobs that cannot start. A Job keeps its template, so an edit of the CronJob helps only once the Job is
-//! deleted. A Job whose main container may have run is never among them, because its work would be repeated.
-
-use std::sync::Arc;
+//! deleted. A Job whose main container may have run is named apart and never started again, because that would repeat
+//! its work.
 
 use super::advice::{advise, suggest_kubectl};
 use super::analysis::Analysis;
 use super::evidence::JOBS_PER_LIST;
-use super::{Advice, CronJobSnapshot, Evidence, Health, PodAttempt, Run};
-use crate::api::names_value;
+use super::{Advice, CronJobSnapshot, Evidence, Health, Run};
 use crate::client::Client;
-use crate::diagnosis::is_known_sidecar;
+use crate::diagnosis::PodStage;
 use crate::health::{HealthReason, STARTUP, assess};
 use crate::model::{CauseKey, JobObject, JobState};
 
-/// Jobs that cannot start for the same cause.
+const CHECK_AND_DELETE: &str = "check what was done, run this, and ask explain again";
+
+/// Jobs that cannot start for the same cause. There is at least one.
 pub(super) struct UnstartedJobs<'a> {
-    /// Their runs, oldest first. There is at least one.
+    /// The runs that have done no work, oldest first.
     pub(super) runs: Vec<&'a Run>,
+    /// Those in which a main container may have run.
+    pub(super) partly_run: Vec<&'a Run>,
     /// The image or object that they lack, if the CronJob no longer names it.
     dropped: Option<&'a str>,
 }
 
 impl UnstartedJobs<'_> {
+    pub(super) fn contains(&self, run: &Run) -> bool {
+        self.runs.contains(&run) || self.partly_run.contains(&run)
+    }
+
     pub(super) fn are_outdated(&self) -> bool {
         self.dropped.is_some()
     }
@@ -54,18 +60,22 @@ impl Analysis<'_> {
     /// The Jobs with an outdated template, or else those with the cause of a Job that is reported as stuck or is the
     /// `blocker` of the explained run.
     pub(super) fn unstarted_jobs<'s>(&'s self, blocker: Option<&'s Run>) -> Option<UnstartedJobs<'s>> {
-        let mut runs: Vec<&Run> = self.running().filter(|run| self.has_yet_to_start(run)).collect();
+        let mut runs: Vec<&Run> = self.running().filter(|run| self.cannot_start(run)).collect();
+        let divide = |runs: Vec<&'s Run>, dropped| {
+            let (runs, partly_run) = runs.into_iter().partition(|run| self.has_yet_to_start(run));
+            Some(UnstartedJobs { runs, partly_run, dropped })
+        };
         if let Some(outdated) = &self.evidence.outdated_jobs
             && runs.iter().any(|run| self.has_old_template(run))
         {
             runs.retain(|run| self.has_old_template(run));
-            return Some(UnstartedJobs { runs, dropped: Some(&outdated.object) });
+            return divide(runs, Some(&outdated.object));
         }
         let blocker = blocker.filter(|blocker| blocker.cause.is_some() && runs.contains(blocker));
         let first = blocker.or_else(|| self.stuck_among(&runs))?;
         let cause = self.cause_key(first);
         runs.retain(|run| *run == first || (cause.is_some() && self.cause_key(run) == cause));
-        Some(UnstartedJobs { runs, dropped: None })
+        divide(runs, None)
     }
 
     /// The one of `runs` that would be reported as stuck if no other Job were active.
@@ -91,61 +101,92 @@ impl Analysis<'_> {
         outdated.jobs.contains(job)
     }
 
-    /// Whether no main container of `run` has started, and one still can.
-    pub(super) fn has_yet_to_start(&self, run: &Run) -> bool {
+    /// Whether `run` waits for its first container to start, or something keeps a later one from starting.
+    fn cannot_start(&self, run: &Run) -> bool {
         let Some(job) = self.snapshot.job_of(run) else { return false };
         if !may_be_unstarted(job) || self.for_lost_pod(run).is_some() {
             return false;
         }
+        if run.cause.as_ref().is_some_and(|cause| cause.kind.prevents_start()) {
+            return true;
+        }
+        if self.evidence.knows_pods_of(job) { !self.evidence.has_started_pod(job) } else { run.is_pending }
+    }
+
+    /// Whether `run` cannot start, and it is certain that none of its main containers has run.
+    pub(super) fn has_yet_to_start(&self, run: &Run) -> bool {
+        let Some(job) = self.snapshot.job_of(run).filter(|_| self.cannot_start(run)) else { return false };
         if !self.evidence.knows_pods_of(job) {
             return run.is_pending;
         }
-        // A stuck Pod that a user has deleted counts as failed, after which the run is no longer pending.
-        self.evidence.attempts(job).iter().all(|pod| pod.started.is_none() || self.waits_for_first_start(job, pod))
-    }
-
-    /// Whether it is certain that only init containers and sidecars have started in `pod`. A [`PodAttempt`] names just
-    /// one container that cannot start, which proves that if it is an init container or the only main container.
-    fn waits_for_first_start(&self, job: &JobObject, pod: &Arc<PodAttempt>) -> bool {
-        let obstacle = pod.obstacle(job, &[], self.now).filter(|obstacle| obstacle.kind.prevents_start());
-        let Some(waiting) = obstacle.and_then(|obstacle| obstacle.container) else { return false };
-        let Some(progress) = job.progress.as_deref() else { return false };
-        if progress.lacks_container(&waiting) {
-            // A container that the template does not name was injected, and may be waiting beside a main one.
-            let template = self.cronjob.spec.template.spec_json.as_deref().unwrap_or_default();
-            return names_value(template, &waiting);
-        }
-        let containers = || progress.containers.split(' ');
-        let main = containers().find(|name| !is_known_sidecar(name)).or(containers().next());
-        let is_only_main =
-            main == Some(&*waiting) && containers().all(|name| name == &*waiting || is_known_sidecar(name));
-        is_only_main && pod.restarts == 0
+        let pods = self.evidence.attempts(job);
+        // A Pod that was evicted or deleted still counts as failed, but nothing shows how far it got.
+        let failed_pods = pods.iter().filter(|pod| pod.stage == PodStage::Failed || pod.is_deleting()).count();
+        let has_lost_pods = job.progress.as_ref().is_some_and(|progress| progress.failed_pods as usize > failed_pods);
+        !has_lost_pods && !pods.iter().any(|pod| pod.has_work_started)
     }
 
     /// The remedy and the deletion. Unless the CronJob is known to be corrected, the remedy may lie in the cluster or in
     /// the CronJob, and only the user knows which they have changed.
     pub(super) fn for_unstarted_jobs(&self, jobs: &UnstartedJobs<'_>) -> Vec<Advice> {
-        let names: Vec<&str> = jobs.runs.iter().filter_map(|run| run.job.as_deref()).collect();
-        let delete = self.kubectl("delete job", &names.join(" "));
+        let mut advice = Vec::new();
         if let Some(object) = jobs.dropped {
-            let text = format!("The CronJob no longer names {object}, but its Jobs keep the old template. Delete them");
-            return vec![suggest_kubectl(text, delete)];
+            let problem = format!("The CronJob no longer names {object}, but its Jobs keep the old template");
+            if !jobs.runs.is_empty() {
+                advice.push(suggest_kubectl(format!("{problem}. Delete them"), self.delete_jobs(&jobs.runs)));
+            }
+            if !jobs.partly_run.is_empty() {
+                let text = format!("{problem}. These may have done part of their work, so {CHECK_AND_DELETE}");
+                advice.push(suggest_kubectl(text, self.delete_jobs(&jobs.partly_run)));
+            }
+            return advice;
         }
-        let mut advice = Vec::from_iter(jobs.runs.first().and_then(|run| self.remedy(run)));
-        if let [name] = names[..] {
-            advice.push(advise(format!(
-                "Job {name} starts by itself once the cluster can run it. An edit of the CronJob does not change \
-                 this Job."
-            )));
-            advice.push(suggest_kubectl("Only after such an edit, delete the Job", delete));
-        } else {
-            advice.push(advise(format!(
-                "{} Jobs have this cause, and start by themselves once the cluster can run them. An edit of the \
-                 CronJob does not change these Jobs.",
-                names.len()
-            )));
-            advice.push(suggest_kubectl("Only after such an edit, delete the Jobs", delete));
+        let oldest = jobs.runs.first().or(jobs.partly_run.first());
+        advice.extend(oldest.and_then(|run| self.remedy(run)));
+        match jobs.runs[..] {
+            [] => {}
+            [_] => {
+                advice.push(advise(format!(
+                    "{} starts by itself once the cluster can run it. An edit of the CronJob does not change this Job.",
+                    name_jobs(&jobs.runs)
+                )));
+                advice.push(suggest_kubectl("Only after such an edit, delete the Job", self.delete_jobs(&jobs.runs)));
+            }
+            _ => {
+                advice.push(advise(format!(
+                    "{} have this cause, and start by themselves once the cluster can run them. An edit of the CronJob \
+                     does not change these Jobs.",
+                    name_jobs(&jobs.runs)
+                )));
+                advice.push(suggest_kubectl("Only after such an edit, delete the Jobs", self.delete_jobs(&jobs.runs)));
+            }
         }
+        advice.extend(self.for_partly_run_jobs(&jobs.partly_run));
         advice
+    }
+
+    /// For Jobs that cannot finish with their template, and whose work must not be repeated unchecked.
+    pub(super) fn for_partly_run_jobs(&self, runs: &[&Run]) -> Vec<Advice> {
+        if runs.is_empty() {
+            return Vec::new();
+        }
+        let jobs = name_jobs(runs);
+        vec![
+            advise(format!("An edit of the CronJob does not change {jobs}, which may have done part of the work.")),
+            suggest_kubectl(format!("Only after such an edit, {CHECK_AND_DELETE}"), self.delete_jobs(runs)),
+        ]
+    }
+
+    fn delete_jobs(&self, runs: &[&Run]) -> String {
+        let names: Vec<&str> = runs.iter().filter_map(|run| run.job.as_deref()).collect();
+        self.kubectl("delete job", &names.join(" "))
+    }
+}
+
+/// `Job NAME`, or the number of Jobs.
+fn name_jobs(runs: &[&Run]) -> String {
+    match runs {
+        [run] => format!("Job {}", run.job.as_deref().unwrap_or_default()),
+        _ => format!("{} Jobs", runs.len()),
     }
 }

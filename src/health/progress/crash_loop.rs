@@ -3,12 +3,18 @@
 
 use super::{Active, Limit};
 use crate::diagnosis::{CrashLoop, PodAttempt};
-use crate::health::{Facts, Timer};
+use crate::health::{Facts, Run, Timer};
 use crate::model::{Diagnosis, JobState, Stuck, WallTime};
 
 const WHY: &str = "A container keeps crashing, and nothing limits its restarts";
 
 impl Facts<'_> {
+    /// Whether the Job of the active `run` is in a crash loop.
+    pub(crate) fn is_in_crash_loop(&self, run: &Run) -> bool {
+        let Some(active) = self.active.iter().find(|active| active.run == run) else { return false };
+        self.crash_loop_limit(active, &mut Timer::new(self.now)).is_some()
+    }
+
     /// A limit that has passed, for as long as the Job of `active` is in a crash loop. Only its Pods show that.
     pub(super) fn crash_loop_limit(&self, active: &Active<'_>, timer: &mut Timer) -> Option<Limit> {
         let job = active.job.filter(|job| job.can_crash_for_ever())?;

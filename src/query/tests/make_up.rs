@@ -4,6 +4,9 @@ use super::stuck::{count, lines};
 use super::waiting::{first_of, named, oom_killed, started, waiting};
 use super::*;
 use crate::plan::RunId;
+use crate::query::analysis::Analysis;
+use crate::query::make_up::MakeUp;
+use crate::query::steps::Steps;
 
 fn advice(case: &Case, now: &str, time: &str) -> Vec<String> {
     lines(case.explain(now, time))
@@ -85,6 +88,18 @@ fn only_a_run_for_the_same_time_makes_up_for_one_time_of_a_backfill() {
     let job = RunId::Backfill("second".into(), at("03:00")).job_name(&repeated.snapshot().cronjob);
     let lines = advice(&repeated, "08:50", "03:00");
     assert_eq!((count(&lines, &job), count(&lines, "backfill c")), (1, 0), "{lines:#?}");
+}
+
+#[test]
+fn a_success_from_before_a_backfill_does_not_make_up_for_it() {
+    let scheduled = json!({"at": at("03:00"), "result": "succeeded", "delay": 1, "duration": 60});
+    let case = Case::ours().history(json!([scheduled, backfilled("again", "03:00", "failed")]));
+    let snapshot = case.snapshot();
+    let evidence = Evidence::default();
+    let analysis = Analysis::new(&snapshot, as_of("08:50"), &evidence);
+    let backfill = analysis.recorded.iter().find(|run| run.request.is_some()).unwrap();
+    let make_up = analysis.make_up(backfill, &Steps::default());
+    assert!(matches!(make_up, MakeUp::BackfillTime(time) if time == at("03:00")), "{make_up:?}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The advice for Jobs that are stuck before their main container has started.
 
 use super::*;
+use crate::query::details::OutdatedJobs;
 
 /// The Job of 08:00 has a Pod that is not ready.
 fn unready() -> Case {
@@ -15,7 +16,11 @@ fn config_error(message: &str) -> Evidence {
 }
 
 fn with_pod(status: Value) -> Evidence {
-    let pod = json!({"metadata": {"name": "p", "creationTimestamp": at("08:00")}, "status": status});
+    with_pod_of(&json!({}), status)
+}
+
+fn with_pod_of(spec: &Value, status: Value) -> Evidence {
+    let pod = json!({"metadata": {"name": "p", "creationTimestamp": at("08:00")}, "spec": spec, "status": status});
     let mut evidence = Evidence::default();
     evidence.add_pods(&"08:00".into(), vec![PodAttempt::decode(&pod.to_string(), &Default::default()).unwrap().into()]);
     evidence
@@ -94,18 +99,45 @@ fn a_stuck_run_on_request_is_not_to_be_replaced_by_a_plain_trigger() {
 }
 
 #[test]
-fn a_job_gets_that_advice_without_a_cause_without_a_pod_and_after_its_pod_was_deleted() {
+fn a_job_gets_that_advice_without_a_cause_and_without_a_pod() {
     let creating = pod_in("Pending", "containerStatuses", json!({"waiting": {"reason": "ContainerCreating"}}));
-    for (status, evidence) in [
-        (json!({"active": 1, "ready": 0}), creating),
-        (json!({}), Evidence::default()),
-        (json!({"active": 1, "ready": 0, "failed": 1}), too_large()),
-    ] {
+    for (status, evidence) in [(json!({"active": 1, "ready": 0}), creating), (json!({}), Evidence::default())] {
         let mut case = unready();
         case.jobs[0]["status"] = status;
         let lines = advice(&case, "08:06", &evidence);
         assert_eq!((count(&lines, "starts by itself"), count(&lines, "delete job")), (1, 1), "{lines:#?}");
     }
+}
+
+#[test]
+fn a_job_whose_init_container_hangs_is_not_said_to_start_by_itself() {
+    let status = json!({"phase": "Pending", "initContainerStatuses": [container("wait", "running")],
+        "containerStatuses": [container("main", "PodInitializing")]});
+    let lines = advice(&unready(), "08:50", &with_pod(status));
+    assert_eq!((count(&lines, "Read its logs"), count(&lines, "starts by itself")), (1, 0), "{lines:#?}");
+}
+
+#[test]
+fn a_job_whose_earlier_pod_is_gone_may_have_run() {
+    let mut case = unready();
+    case.jobs[0]["status"]["failed"] = 1.into();
+    let lines = advice(&case, "08:06", &too_large());
+    let found = ["does not change Job JOB, which may have done part", "delete job", "trigger"];
+    assert_eq!(found.map(|part| count(&lines, part)), [1, 1, 0], "{lines:#?}");
+}
+
+#[test]
+fn a_manual_run_that_is_to_be_deleted_too_makes_up_for_nothing() {
+    let mut case = unready().job("08:01", None);
+    case.jobs[1]["metadata"]["name"] = "by-hand".into();
+    case.jobs[1]["metadata"]["annotations"] = json!({"cronjob.kubernetes.io/instantiate": "manual"});
+    case.jobs[1]["status"] = json!({"active": 1, "ready": 0});
+    let mut evidence = too_large();
+    let pods = evidence.attempts(&case.snapshot().job(&job_name("c", at("08:00"))).unwrap()).to_vec();
+    evidence.add_pods(&"08:01".into(), pods);
+    let lines = advice(&case, "08:10", &evidence);
+    let found = ["delete job.batch JOB by-hand", "trigger c", "repeat the command", "has been run on request"];
+    assert_eq!(found.map(|part| count(&lines, part)), [1, 1, 1, 0], "{lines:#?}");
 }
 
 #[test]
@@ -119,22 +151,27 @@ fn a_job_that_has_failed_does_not_get_that_advice() {
 }
 
 #[test]
-fn a_job_gets_that_advice_after_an_init_container_but_never_after_a_main_container_has_run() {
+fn a_job_is_started_again_after_an_init_container_but_never_after_a_main_container_has_run() {
     let (init, stuck) = (|| container("init", "done"), |name| container(name, "ErrImagePull"));
     let mut restarted = stuck("main");
-    restarted["restartCount"] = 1.into();
     restarted["lastState"] = container("main", "done")["state"].clone();
+    let mut retried_init = init();
+    retried_init["restartCount"] = 1.into();
     let cases = [
         (vec![init()], vec![stuck("main")], true),
         (vec![init(), stuck("migrate")], vec![container("main", "PodInitializing")], true),
         (vec![], vec![stuck("main"), container("sql-proxy", "running")], true),
+        (vec![init()], vec![stuck("main"), stuck("upload")], true),
+        (vec![retried_init], vec![stuck("main")], true),
         (vec![init()], vec![restarted], false),
+        (vec![], vec![stuck("main"), container("upload", "running")], false),
+        (vec![], vec![container("sync-agent", "running"), stuck("upload")], false),
         (vec![], vec![container("main", "running"), stuck("upload")], false),
         (vec![init()], vec![container("main", "done"), stuck("upload")], false),
         (vec![], vec![container("main", "done"), stuck("sql-proxy")], false),
         (vec![], vec![container("main", "done"), stuck("injected")], false),
     ];
-    for (index, (init, main, is_advised)) in cases.into_iter().enumerate() {
+    for (index, (init, main, is_unstarted)) in cases.into_iter().enumerate() {
         let names = |statuses: &[Value]| -> Vec<Value> {
             let own = statuses.iter().filter(|status| status["name"] != "injected");
             own.map(|status| json!({"name": status["name"]})).collect()
@@ -142,10 +179,18 @@ fn a_job_gets_that_advice_after_an_init_container_but_never_after_a_main_contain
         let spec = json!({"template": {"spec": {"initContainers": names(&init), "containers": names(&main)}}});
         let mut case = unready().spec("jobTemplate", json!({"spec": spec}));
         case.jobs[0]["spec"] = spec;
-        let evidence = with_pod(json!({"phase": "Pending", "initContainerStatuses": init, "containerStatuses": main}));
-        let lines = advice(&case, "08:10", &evidence);
-        let found = ["does not change this Job", "delete job", "trigger c"].map(|part| count(&lines, part));
-        assert_eq!(found, [usize::from(is_advised); 3], "{index}: {lines:#?}");
+        let status = json!({"phase": "Pending", "initContainerStatuses": init, "containerStatuses": main});
+        let mut evidence = with_pod_of(&json!({"initContainers": names(&init), "containers": names(&main)}), status);
+        let expected = if is_unstarted { [1, 1, 1, 0] } else { [1, 1, 0, 1] };
+        let assert_advice = |evidence: &Evidence, about_edit: &str| {
+            let lines = advice(&case, "08:10", evidence);
+            let found = [about_edit, "delete job", "trigger c", "may have done part"].map(|part| count(&lines, part));
+            assert_eq!(found, expected, "{index}: {lines:#?}");
+        };
+        assert_advice(&evidence, "An edit of the CronJob does not change");
+        let jobs = vec![job_name("c", at("08:00")).into()];
+        evidence.outdated_jobs = Some(OutdatedJobs { object: "typo".into(), jobs });
+        assert_advice(&evidence, "The CronJob no longer names typo");
     }
 }
 

@@ -117,6 +117,18 @@ async fn a_volcano_job_retries_until_its_container_has_restarted_six_times_and_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn explain_says_how_to_end_a_crash_loop_and_starts_no_run_beside_it() {
+    let task = Task::of_volcano().await;
+    for (restarts, is_advised) in [(5, false), (6, true)] {
+        task.listed("OnFailure", "Running", &[backing_off(restarts)]).await;
+        let (output, _) = task.cluster.run("explain task", 0);
+        let advice = ["nothing ends it", "An edit of the CronJob does not change", "delete job.batch.volcano.sh"];
+        assert_eq!(advice.map(|part| output.contains(part)), [is_advised; 3], "{output}");
+        assert!(!output.contains("trigger"), "{output}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_container_in_the_crash_loop_is_the_cause_although_another_has_failed_before() {
     let task = Task::of_volcano().await;
     let mut oom_killed = crashed(100);
