@@ -133,7 +133,7 @@ fn a_manual_run_that_is_to_be_deleted_too_makes_up_for_nothing() {
     case.jobs[1]["metadata"]["annotations"] = json!({"cronjob.kubernetes.io/instantiate": "manual"});
     case.jobs[1]["status"] = json!({"active": 1, "ready": 0});
     let mut evidence = too_large();
-    let pods = evidence.attempts(&case.snapshot().job(&job_name("c", at("08:00"))).unwrap()).to_vec();
+    let pods = evidence.attempts(case.snapshot().job(&job_name("c", at("08:00"))).unwrap()).to_vec();
     evidence.add_pods(&"08:01".into(), pods);
     let lines = advice(&case, "08:10", &evidence);
     let found = ["delete job.batch JOB by-hand", "trigger c", "repeat the command", "has been run on request"];
