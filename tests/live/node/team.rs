@@ -33,12 +33,11 @@ pub(crate) fn a_team_installs_with_the_role_that_the_manual_prints(node: &Node) 
     run(node, &as_team, &format!("helm uninstall {NAME} -n shop --no-hooks --wait"));
     run(node, "", &grant);
     run(node, &as_team, &install);
-    for namespace in NAMESPACES {
-        node.wait_until("a run of the adopted CronJob", || {
-            let jobs = node.in_namespace(namespace).list(&["jobs"]);
-            jobs.iter().any(|job| job["spec"]["managedBy"] == JOB_CONTROLLER && has_condition(job, "Complete"))
-        });
-    }
+    // The Jobs in the controller's own namespace are left to the built-in Job controller.
+    node.wait_until("a run of the adopted CronJob", || {
+        let jobs = node.in_namespace("billing").list(&["jobs"]);
+        jobs.iter().any(|job| job["spec"]["managedBy"] == JOB_CONTROLLER && has_condition(job, "Complete"))
+    });
 
     for command in ["adopt --all", "doctor"] {
         let errors = errors_of(&format!("cronjob-controller {command} -n shop"));
