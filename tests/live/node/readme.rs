@@ -3,6 +3,9 @@
 //! The node has no Docker and no registry, so the test imports the images under the names that the README uses. The
 //! binaries are those of this build; the `package` stage runs `cargo install`.
 
+use std::fs;
+use std::process::Command;
+
 use serde_json::json;
 
 use crate::node::client::{Node, has_condition, name};
@@ -100,4 +103,44 @@ fn unchanged_cronjobs_bring_their_error_lines(node: &Node, receiver: &Receiver) 
     }
     assert!(!receiver.messages().concat().contains("made-up"), "{:?}", receiver.messages());
     node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
+}
+
+/// The blocks that install and upgrade the chart, each with the variables that it needs.
+fn helm_blocks() -> [(String, [&'static str; 2]); 2] {
+    let [install] = commands(PAGE, "Get the first alert");
+    let [upgrade, _adopt, _release] = commands(PAGE, "Adopt what needs speed or policies");
+    [(install, ["REGISTRY", "WEBHOOK"]), (upgrade, ["REGISTRY", "HEARTBEAT"])]
+}
+
+/// Types a block into an interactive shell, which goes on after an error. Returns the programs that it called, and
+/// `values.yaml` if it wrote that. `kubectl create` fails, as it does for an object that exists.
+fn paste(block: &str, variables: &[&str]) -> Vec<String> {
+    let programs =
+        "docker() { echo docker; }; helm() { echo helm; }; kubectl() { echo kubectl; [[ $* != *create* ]]; }";
+    let folder = tempfile::tempdir().unwrap();
+    let input = folder.path().join("input");
+    fs::write(&input, format!("{programs}\n{block}\ntest -e values.yaml && echo values.yaml\n")).unwrap();
+    // In a session of its own, the shell cannot take over the terminal of the tests.
+    let mut shell = Command::new("setsid");
+    shell.args(["--wait", "bash", "--norc", "-i"]).current_dir(&folder).stdin(fs::File::open(input).unwrap());
+    shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", folder.path());
+    let output = shell.envs(variables.iter().map(|name| (name, "example"))).output().unwrap();
+    String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
+}
+
+#[test]
+fn a_block_with_an_unset_variable_does_nothing() {
+    for (block, variables) in helm_blocks() {
+        for only in variables {
+            assert_eq!(paste(&block, &[only]), [""; 0], "with only {only}:\n{block}");
+        }
+    }
+}
+
+#[test]
+fn a_block_reaches_helm_when_it_is_pasted_again() {
+    for (block, variables) in helm_blocks() {
+        let effects = paste(&block, &variables);
+        assert!(effects.contains(&"helm".to_owned()) && effects.contains(&"values.yaml".to_owned()), "{effects:?}");
+    }
 }
