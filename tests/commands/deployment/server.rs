@@ -256,6 +256,25 @@ fn an_install_fails_at_once_if_and_only_if_a_quota_requires_what_its_pods_would_
         assert_eq!(install_beside_quota(plane, hard, values), Ok(()), "{hard} {values}");
     }
 
+    let run_replica = |resources: Value| {
+        let name = "tight-cronjob-controller";
+        let labels = json!({"app.kubernetes.io/name": "cronjob-controller", "app.kubernetes.io/managed-by": "Helm"});
+        let release = json!({"meta.helm.sh/release-name": "tight", "meta.helm.sh/release-namespace": "tight"});
+        let pod = json!({"containers": [{"name": "controller", "image": "controller", "resources": resources}]});
+        let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment",
+            "metadata": {"name": name, "namespace": "tight", "labels": labels, "annotations": release},
+            "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}});
+        quiet(plane, &["apply", "-f", &list(plane, "replica.json", &[deployment]).display().to_string()]);
+        let status = json!({"status": {"replicas": 1, "readyReplicas": 1, "availableReplicas": 1}}).to_string();
+        quiet(plane, &["patch", "deployment", name, "-n", "tight", "--subresource=status", "-p", &status]);
+    };
+    // This replica can have its limit only from an admission webhook.
+    run_replica(json!({}));
+    assert_eq!(install_beside_quota(plane, "limits.cpu=8", ""), Ok(()));
+    // This one has it from earlier values.
+    run_replica(json!({"limits": {"cpu": "1"}}));
+    assert_asks_for("resources.limits.cpu", "limits.cpu=8", "");
+
     let apply_limit_range = |limit: Value| {
         let range = json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "r", "namespace": "tight"},
             "spec": {"limits": [limit]}});

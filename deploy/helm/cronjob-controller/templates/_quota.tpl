@@ -6,15 +6,21 @@
 {{- mulf (trimSuffix $suffix $text) (get $factors $suffix | default 1) 1000 -}}
 {{- end -}}
 
-{{- /* Fails if .quota rejects the replicas' Pods because neither the values nor a LimitRange give them .resource. */ -}}
+{{- /* "true" if a container with these .resources has the limit, or else the request, for .name. */ -}}
+{{- define "cc.hasResource" -}}
+{{- $resources := .resources | default dict -}}
+{{- $hasLimit := hasKey ($resources.limits | default dict) .name -}}
+{{- $hasRequest := hasKey ($resources.requests | default dict) .name -}}
+{{- /* A limit is also the default for the request. */ -}}
+{{- if or $hasLimit (and $hasRequest (not .isLimit)) }}true{{ end -}}
+{{- end -}}
+
+{{- /* Fails if .quota rejects the replicas' Pods because nothing gives them .resource. */ -}}
 {{- define "cc.checkRequiredResource" -}}
 {{- $name := trimPrefix "requests." .resource | trimPrefix "limits." -}}
 {{- $isLimit := hasPrefix "limits." .resource -}}
-{{- $resources := .root.Values.resources | default dict -}}
-{{- /* A limit is also the default for the request. */ -}}
-{{- $given := ternary (list $resources.limits) (list $resources.limits $resources.requests) $isLimit -}}
-{{- $isMissing := has $name (list "cpu" "memory") -}}
-{{- range $given }}{{ if hasKey (. | default dict) $name }}{{ $isMissing = false }}{{ end }}{{ end -}}
+{{- $wanted := dict "name" $name "isLimit" $isLimit -}}
+{{- $isMissing := and (has $name (list "cpu" "memory")) (not (include "cc.hasResource" (set $wanted "resources" .root.Values.resources))) -}}
 {{- if $isMissing -}}
 {{- range (lookup "v1" "LimitRange" .root.Release.Namespace "").items -}}
 {{- range .spec.limits -}}
@@ -22,8 +28,15 @@
 {{- end -}}
 {{- end -}}
 {{- end -}}
-{{- /* Replicas that run without it get it from an admission webhook. */ -}}
-{{- if and $isMissing (not ((lookup "apps/v1" "Deployment" .root.Release.Namespace (include "cc.fullname" .root)).status).availableReplicas) -}}
+{{- if $isMissing -}}
+{{- $deployment := lookup "apps/v1" "Deployment" .root.Release.Namespace (include "cc.fullname" .root) -}}
+{{- if ($deployment.status).availableReplicas -}}
+{{- /* Replicas that run although their template lacks it get it from an admission webhook. */ -}}
+{{- $container := first $deployment.spec.template.spec.containers -}}
+{{- $isMissing = include "cc.hasResource" (set $wanted "resources" $container.resources) -}}
+{{- end -}}
+{{- end -}}
+{{- if $isMissing -}}
 {{- $value := printf "resources.%s.%s" (ternary "limits" "requests" $isLimit) $name -}}
 {{- $problem := printf "ResourceQuota %s rejects a Pod without %s, and no LimitRange has a default." .quota .resource -}}
 {{- fail (printf "%s Set the value %s. If an admission webhook adds it, pass --set watchdog.checkQuota=false" $problem $value) -}}
