@@ -12,7 +12,7 @@ use futures::{StreamExt, stream};
 use serde_json::Value;
 
 use super::creators::{AdmissionFinding, compare_creators};
-use super::installation::{CALENDAR_RULE, Rule, missing_permissions};
+use super::installation::{CALENDAR_RULE, Rule, missing_permissions, remedy};
 use super::owners::warn_of_conflicting_owners;
 use super::{
     CONCURRENCY, Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection,
@@ -105,7 +105,9 @@ async fn runnable(
         let review = (namespace.clone(), rules);
         if !reviews.contains_key(&review) {
             let missing = missing_permissions(client, &installation.service_account, Some(namespace), &review.1).await;
-            let warn = |failure| report.warning(format!("cannot check the permissions in {namespace}: {failure}"));
+            let remedy = remedy(&review.1);
+            let warn =
+                |failure| report.warning(format!("cannot check the permissions in {namespace}: {failure}{remedy}"));
             reviews.insert(review.clone(), missing.map_err(warn).unwrap_or_default());
         }
         let missing = reviews.get(&review).filter(|missing| !missing.is_empty());

@@ -41,7 +41,7 @@ impl Installation {
         let remark = if self.lacks_account(client).await { "which does not exist; " } else { "" };
         let advice = match self.workload {
             Some(_) => "see --service-account",
-            None => "no installation was found, so name its Lease with --lease, or see --service-account",
+            None => "a guess, as no installation was found; see --lease and --service-account",
         };
         format!("service account {} ({remark}{advice})", self.service_account)
     }
@@ -131,6 +131,12 @@ pub(super) fn history_rules(flavor: Flavor) -> Vec<Rule> {
     resources.iter().map(|resource| (wire(flavor).group, *resource, &["patch"][..])).collect()
 }
 
+/// A clause that names the chart value which grants `rules`. It is empty unless they include that for calendars.
+pub(super) fn remedy<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> &'static str {
+    let has_calendars = rules.into_iter().any(|rule| *rule == CALENDAR_RULE);
+    if has_calendars { "; calendars need the chart value rbac.calendars" } else { "" }
+}
+
 /// Permissions that a service account lacks. They are displayed as a list.
 #[derive(Default)]
 pub(super) struct MissingPermissions(Vec<(Rule, &'static str)>);
@@ -140,10 +146,8 @@ impl MissingPermissions {
         self.0.is_empty()
     }
 
-    /// A clause that names the chart value which grants them. It is empty unless they include those for calendars.
     pub(super) fn remedy(&self) -> &'static str {
-        let lacks_calendars = self.0.iter().any(|(rule, _)| *rule == CALENDAR_RULE);
-        if lacks_calendars { "; calendars need the chart value rbac.calendars" } else { "" }
+        remedy(self.0.iter().map(|(rule, _)| rule))
     }
 }
 

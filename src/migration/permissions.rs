@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::installation::{
     CALENDAR_RULE, DIAGNOSIS_RULES, EVENT_RULE, JOB_CONTROLLER_RULES, LOG_RULE, Rule, cronjob_rules, history_rules,
-    missing_permissions, observer_rules,
+    missing_permissions, observer_rules, remedy,
 };
 use super::jobs::JobEntry;
 use super::{Client, CommandReporter, CommandScope, CronJobRecord, Installation};
@@ -66,7 +66,8 @@ impl NeededPermissions {
                     missing.remedy()
                 )),
                 Err(failure) => {
-                    report.warning(format!("cannot check the permissions in {location}: {failure}"));
+                    let remedy = remedy(&self.required);
+                    report.warning(format!("cannot check the permissions in {location}: {failure}{remedy}"));
                     continue;
                 }
             }

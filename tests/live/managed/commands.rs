@@ -184,8 +184,9 @@ fn cronjobs_that_would_not_run_are_reported(plane: &ControlPlane) {
     for expected in ["\"soon\" is not valid", "default/days does not exist", "list configmaps", "a is not adopted"] {
         assert_has(&output, expected);
     }
-    for output in [output, plane.command(1, "adopt a --dry-run")] {
-        assert_has(&output, "calendars need the chart value rbac.calendars");
+    // The editor may not create access reviews.
+    for line in ["doctor", "adopt a --dry-run", "doctor --as=editor", "adopt a --dry-run --as=editor"] {
+        assert_has(&plane.command(1, line), "calendars need the chart value rbac.calendars");
     }
     plane.ctl("create configmap days --from-literal=days=someday");
     plane.ctl("label configmap days cronjob-controller.dev/calendar=true");
