@@ -41,7 +41,7 @@ impl Installation {
         let remark = if self.lacks_account(client).await { "which does not exist; " } else { "" };
         let advice = match self.workload {
             Some(_) => "see --service-account",
-            None => "a guess, as no installation was found; see --lease and --service-account",
+            None => "no installation was found; see --lease and --service-account",
         };
         format!("service account {} ({remark}{advice})", self.service_account)
     }
