@@ -54,7 +54,7 @@ use super::lease::Timing;
 use crate::clock::Clock;
 
 /// The timeout for a TCP connection. It is divided among the server's addresses.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this long without traffic a connection is probed, on TCP and on HTTP/2, as client-go does.
 const PROBE_AFTER: Duration = Duration::from_secs(30);
 /// The connection is closed if a probe gets no response for this long.

@@ -8,6 +8,7 @@
 //! - A connection that makes progress gets no check and is not replaced.
 //! - A connection is replaced only if a renewal has succeeded while its reads fail. While all API servers are down or
 //!   slow, a new connection would not help.
+//! - A connection to a healthy server that opens within the connect timeout is kept at the third attempt at the latest.
 //!
 //! Start reading at [`ConnectionCheck::keep_checking`].
 
@@ -25,10 +26,10 @@ use super::Election;
 use super::elector::{Elector, Renewal};
 use super::requests::LeaseApi;
 use crate::clock::Clock;
+use crate::cluster::stack::CONNECT_TIMEOUT;
 use crate::cluster::{Clients, Connection, Connections, RequestMetrics};
 use crate::latest::Latest;
 use crate::model::ApiFailure;
-use crate::util::lock::Mutex;
 
 /// A connection is checked this long after its last progress or check.
 const CHECK_AFTER: Duration = Duration::from_secs(5);
@@ -38,6 +39,8 @@ const READ_TIMEOUT: Duration = Duration::from_secs(3);
 const LATENCY_FACTOR: u32 = 3;
 /// The first read decides about a new connection only if a renewal has taken at most this long.
 const FAST_RENEWAL: Duration = Duration::from_secs(1);
+/// How many new connections in a row get the short check. It cannot tell a failed server from a slow connect.
+const MAX_SHORT_CHECKS: u32 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Labels {
@@ -76,9 +79,15 @@ struct CheckedConnection {
     connection: Connection,
     /// Reads the Lease over this connection, without waiting in any queue of this process.
     lease: LeaseApi,
-    /// When the last read that succeeded was sent.
-    last_good_read: Mutex<Option<Instant>>,
     reconnects: Counter,
+}
+
+#[derive(Clone, Copy)]
+enum Check {
+    /// [`ConnectionCheck::check_new`], right after a reconnect.
+    Short,
+    /// [`ConnectionCheck::check_once`], after a quiet time.
+    Usual,
 }
 
 impl Elector {
@@ -103,7 +112,7 @@ impl Elector {
                 name: lease_name.clone(),
             };
             let (connection, reconnects) = (connection.clone(), metrics.of(name));
-            CheckedConnection { name, connection, lease, last_good_read: Mutex::default(), reconnects }
+            CheckedConnection { name, connection, lease, reconnects }
         };
         ConnectionCheck {
             requests: checked("requests", &clients.requests, &connections.requests),
@@ -126,41 +135,63 @@ impl ConnectionCheck {
 
     /// Checks `checked`, and then each connection that replaces it.
     async fn keep_checking(&self, checked: &CheckedConnection, companion: Option<&CheckedConnection>) -> Infallible {
-        let mut is_new = false;
+        // Which attempt the connection is since the last usual check has failed. The process's first connection is 0.
+        let mut attempt = 0;
         loop {
             // If it is replaced as a companion, the check of the old connection must end.
             let replaced = checked.connection.next_reconnect();
-            tokio::select! {
+            attempt = tokio::select! {
                 biased;
-                () = replaced => {}
-                () = self.replace_when_failed(checked, companion, is_new) => {}
-            }
-            is_new = true;
+                () = replaced => 1,
+                failed = self.replace_when_failed(checked, companion, attempt) => match failed {
+                    Check::Short => attempt + 1,
+                    Check::Usual => 1,
+                },
+            };
         }
     }
 
-    /// Checks `checked` whenever it is quiet, and at once if it `is_new`. Returns when it has failed and is replaced.
+    /// Checks `checked` until it has failed, and replaces it. Returns the check that has failed.
     async fn replace_when_failed(
         &self,
         checked: &CheckedConnection,
         companion: Option<&CheckedConnection>,
-        is_new: bool,
-    ) {
-        let mut last_check = None;
-        if is_new {
-            if let Some(failure) = self.check_new(checked).await {
-                // The companion stays. It has just shown that it works, or is new too and has its own check.
-                return self.reconnect(checked, &failure);
+        attempt: u32,
+    ) -> Check {
+        match attempt {
+            0 => self.check_when_quiet(checked, companion, None).await,
+            1..=MAX_SHORT_CHECKS => {
+                if let Some(failure) = self.check_new(checked).await {
+                    // The companion stays. It has just made progress, or is new too and has its own check.
+                    self.reconnect(checked, &failure);
+                    return Check::Short;
+                }
+                self.check_when_quiet(checked, companion, Some(self.clock.mono())).await;
             }
-            last_check = Some(self.clock.mono());
+            _ => tokio::select! {
+                biased;
+                never = checked.open() => match never {},
+                () = self.check_when_quiet(checked, companion, None) => {}
+            },
         }
+        Check::Usual
+    }
+
+    /// Runs the usual check whenever `checked` is quiet. Returns when it has failed and is replaced.
+    async fn check_when_quiet(
+        &self,
+        checked: &CheckedConnection,
+        companion: Option<&CheckedConnection>,
+        mut last_check: Option<Instant>,
+    ) {
         loop {
             self.wait_until_due(checked, last_check).await;
             let begun = self.clock.mono();
             if let Some(failure) = self.check_once(checked, begun).await {
                 self.reconnect(checked, &failure);
+                // The companion's own read is no evidence. Over HTTP/1.1 it uses another connection than the watches.
                 if let Some(companion) = companion
-                    && !companion.has_worked_since(begun)
+                    && !companion.was_active_after(begun)
                 {
                     self.reconnect(companion, &failure);
                 }
@@ -241,23 +272,23 @@ impl ConnectionCheck {
 impl CheckedConnection {
     /// Reads the Lease. A 429 counts as a success: that server works, and asks for less load.
     async fn read_lease(&self, timeout: Duration) -> Result<(), ApiFailure> {
-        let sent = self.lease.clock.mono();
         if let Err(failure) = self.lease.get(timeout).await
             && failure.code != 429
         {
             return Err(failure);
         }
-        *self.last_good_read.lock() = Some(sent);
         Ok(())
+    }
+
+    /// Sends one read that can wait for the connection to open. The reads of a check cannot open a slow connection,
+    /// because a request that times out ends the connect that it began. The result is ignored.
+    async fn open(&self) -> Infallible {
+        _ = self.read_lease(CONNECT_TIMEOUT + READ_TIMEOUT).await;
+        std::future::pending().await
     }
 
     /// Whether the connection has made progress, or has been replaced, after `time`.
     fn was_active_after(&self, time: Instant) -> bool {
         self.connection.quiet_since() > Some(time)
-    }
-
-    /// Like [`Self::was_active_after`], but a successful read that was sent at `time` or later counts too.
-    fn has_worked_since(&self, time: Instant) -> bool {
-        self.was_active_after(time) || *self.last_good_read.lock() >= Some(time)
     }
 }

@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
@@ -14,10 +15,12 @@ const OFFERS_HTTP2: &[u8] = b"\x02h2\x08http/1.1";
 /// Where new connections go.
 #[derive(Clone, Copy)]
 pub(super) struct Targets {
-    /// For the controller's requests and watches.
+    /// For the controller's requests, and for its watches in up to seven namespaces.
     pub(super) http2: SocketAddr,
-    /// For its Lease.
+    /// For its Lease, and for its watches in more namespaces.
     pub(super) http1: SocketAddr,
+    /// How long a new connection waits before it is forwarded.
+    pub(super) delay: Duration,
 }
 
 pub(super) struct Balancer {
@@ -49,6 +52,7 @@ async fn forward(mut client: TcpStream, targets: Targets) -> std::io::Result<()>
     let length = client.read(&mut hello).await?;
     let hello = &hello[..length];
     let offers_http2 = hello.windows(OFFERS_HTTP2.len()).any(|bytes| bytes == OFFERS_HTTP2);
+    tokio::time::sleep(targets.delay).await;
     let mut server = TcpStream::connect(if offers_http2 { targets.http2 } else { targets.http1 }).await?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;

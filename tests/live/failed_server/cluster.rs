@@ -9,6 +9,7 @@
 
 use std::net::SocketAddr;
 use std::process::Command;
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use serde_json::{Value, json};
@@ -26,6 +27,8 @@ use crate::support::turns::{self, Load};
 const REPLICAS: [&str; 2] = ["replica-0", "replica-1"];
 const LEASE: &str = "cronjob-controller";
 const RECONNECTING: &str = "reconnecting, because an API server has failed";
+/// With `default`, these are eight. They need not exist.
+const OTHER_NAMESPACES: [&str; 7] = ["a", "b", "c", "d", "e", "f", "g"];
 const KUBERNETES_CONTROLLERS: &str = "kubernetes-cronjob,kubernetes-job,kubernetes-ttl-after-finished";
 
 /// Limits the clusters that run at a time.
@@ -40,6 +43,17 @@ pub(super) enum Controllers {
     MarkedJobs,
     /// Volcano's CronJobs too. Its CRDs are installed.
     WithVolcano,
+}
+
+/// Which connections the replicas use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Transport {
+    /// One HTTP/2 connection for the requests, and one for all watches.
+    Http2,
+    /// The replicas have eight `--namespaces`, so each watch has an HTTP/1.1 connection of its own.
+    EightNamespaces,
+    /// The servers offer only HTTP/1.1, as some proxies do.
+    Http1,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -88,9 +102,14 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Returns once a replica leads.
     pub(super) async fn start(placement: Placement, controllers: Controllers) -> Self {
+        Self::start_with(placement, controllers, Transport::Http2).await
+    }
+
+    /// Like [`Self::start`]. With eight namespaces, the watches begin on the server of the Lease.
+    pub(super) async fn start_with(placement: Placement, controllers: Controllers, transport: Transport) -> Self {
         let permit = CLUSTERS.acquire().await.unwrap();
         turns::take(Load::Timed);
-        let mut cluster = Self::without_replicas(permit).await;
+        let mut cluster = Self::without_replicas(transport, permit).await;
         if controllers == Controllers::WithVolcano {
             let crds = concat!(env!("CARGO_MANIFEST_DIR"), "/config/crd");
             cluster.plane.kubectl_ok(&["create", "--filename", crds]);
@@ -105,7 +124,7 @@ impl Cluster {
         cluster.plane.send("create", &lease);
         cluster.balancer.set(cluster.targets(placement.lease, placement.watches));
         for name in REPLICAS {
-            cluster.start_replica(name, controllers).await;
+            cluster.start_replica(name, controllers, transport).await;
         }
         cluster.balancer.set(cluster.targets(placement.lease, placement.requests));
         cluster.plane.ctl(&format!(r#"patch lease {LEASE} --type=merge --patch={{"spec":{{"holderIdentity":""}}}}"#));
@@ -114,8 +133,12 @@ impl Cluster {
         cluster
     }
 
-    async fn without_replicas(permit: SemaphorePermit<'static>) -> Self {
-        let (mut plane, tasks) = (ControlPlane::start(Options::without_accounts()).await, TaskTracker::new());
+    async fn without_replicas(transport: Transport, permit: SemaphorePermit<'static>) -> Self {
+        let mut options = Options::without_accounts();
+        if transport == Transport::Http1 {
+            options.apiserver.push("--disable-http2-serving".to_owned());
+        }
+        let (mut plane, tasks) = (ControlPlane::start(options).await, TaskTracker::new());
         let first_address = address_of(&plane.server);
         let first = ApiServer {
             pid: plane.pids()[1],
@@ -131,7 +154,7 @@ impl Cluster {
             etcd,
             network: Proxy::start(SocketAddr::new(first_address.ip(), port), &tasks).await,
         };
-        let targets = Targets { http2: first.network.address, http1: first.network.address };
+        let targets = Targets { http2: first.network.address, http1: first.network.address, delay: Duration::ZERO };
         let admin = plane.client().await;
         tasks.spawn(kubelet::run(admin.clone()));
         Self {
@@ -148,9 +171,9 @@ impl Cluster {
     }
 
     /// Starts a replica with the default Lease, and waits until it has filled its caches.
-    async fn start_replica(&mut self, name: &str, controllers: Controllers) {
+    async fn start_replica(&mut self, name: &str, controllers: Controllers, transport: Transport) {
         // Each API has a cache of CronJobs and one of Jobs. The Pods have one more.
-        let (volcano, job_controller, caches) = match controllers {
+        let (volcano, job_controller, mut caches) = match controllers {
             Controllers::Kubernetes => ("", "all", 3),
             Controllers::MarkedJobs => ("", "marked", 3),
             Controllers::WithVolcano => (",volcano-cronjob", "all", 5),
@@ -167,13 +190,18 @@ impl Cluster {
             &format!("--kubeconfig={}", self.plane.admin_kubeconfig().display()),
             &format!("--master=https://{}", self.balancer.address),
         ]);
+        if transport == Transport::EightNamespaces {
+            command.arg(format!("--namespaces=default,{}", OTHER_NAMESPACES.join(",")));
+            command.arg(format!("--leader-elect-resource-name={LEASE}"));
+            caches *= 1 + OTHER_NAMESPACES.len();
+        }
         self.replicas.push(self.plane.spawn(name, &mut command));
         let has_synced = || (self.plane.logged(name).matches("cache synced").count() >= caches).then_some(());
         self.plane.eventually(name, "the caches", has_synced).await;
     }
 
     fn targets(&self, http1: Server, http2: Server) -> Targets {
-        Targets { http1: self.network(http1).address, http2: self.network(http2).address }
+        Targets { http1: self.network(http1).address, http2: self.network(http2).address, delay: Duration::ZERO }
     }
 
     /// The proxy between the balancer and `server`.
@@ -184,6 +212,11 @@ impl Cluster {
     /// Sends all new connections to `server`.
     pub(super) fn route_to(&self, server: Server) {
         self.balancer.set(self.targets(server, server));
+    }
+
+    /// Sends all new connections to `server`, but only after `delay`.
+    pub(super) fn route_slowly_to(&self, server: Server, delay: Duration) {
+        self.balancer.set(Targets { delay, ..self.targets(server, server) });
     }
 
     /// Changes the second server's connection to etcd. The balancer reacts at once.

@@ -6,6 +6,7 @@
 mod balancer;
 mod busy;
 mod cluster;
+mod connections;
 mod runs;
 mod stored;
 
@@ -35,26 +36,31 @@ fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-/// After one undisturbed minute, `fault` begins five seconds before the next and lasts for three scheduled times. Asserts
-/// that all runs start once and in time, without a failover. Returns the reconnects.
+/// Asserts that `fault` costs no run, and delays none for longer than promised. Returns the reconnects.
 async fn reconnects_after(placement: Placement, fault: impl FnOnce(&Cluster)) -> Vec<String> {
     let cluster = Cluster::start(placement, Controllers::Kubernetes).await;
+    assert_no_run_is_lost(&cluster, JOBS_WITHIN, fault).await;
+    cluster.reconnects()
+}
+
+/// After one undisturbed minute, `fault` begins five seconds before the next and lasts for three scheduled times. Asserts
+/// that all runs start once, without a failover, and that Jobs are created again after `jobs_within` seconds.
+async fn assert_no_run_is_lost(cluster: &Cluster, jobs_within: f64, fault: impl FnOnce(&Cluster)) {
     let mut runs = Runs::from_next_minute().await;
-    runs.add_frequent(&cluster, 4).await;
-    runs.add_daily(&cluster, &[1, 1, 2, 3]).await;
+    runs.add_frequent(cluster, 4).await;
+    runs.add_daily(cluster, &[1, 1, 2, 3]).await;
     runs.sleep_until(55).await;
     let failed_at = runs.now();
-    fault(&cluster);
+    fault(cluster);
     runs.sleep_until(195).await;
     cluster.repair();
     runs.sleep_until(270).await;
 
-    runs.assert_each_ran_once(&cluster);
-    let [jobs, pods] = runs.last_job_and_pod(&cluster, 60).map(|time| time - failed_at);
+    runs.assert_each_ran_once(cluster);
+    let [jobs, pods] = runs.last_job_and_pod(cluster, 60).map(|time| time - failed_at);
     println!("the last Job was created {jobs:.1} s after the fault, and the last Pod after {pods:.1} s");
-    assert!(jobs <= JOBS_WITHIN && pods <= PODS_WITHIN);
+    assert!(jobs <= jobs_within && pods <= PODS_WITHIN);
     assert_eq!(cluster.logged("became leader").len(), 1);
-    cluster.reconnects()
 }
 
 fn lose_etcd(cluster: &Cluster) {
@@ -71,9 +77,7 @@ async fn the_leader_leaves_a_server_that_has_lost_etcd() {
 #[ignore = "needs a control plane"]
 async fn the_leader_leaves_a_failed_server_that_has_only_its_requests() {
     let placement = Placement { requests: Second, ..Placement::all_on(First) };
-    let reconnects = reconnects_after(placement, lose_etcd).await;
-    // The watches follow unless their own read falls within the check.
-    assert!(reconnects == BOTH || reconnects == ["requests"], "{reconnects:?}");
+    assert_eq!(reconnects_after(placement, lose_etcd).await, BOTH);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

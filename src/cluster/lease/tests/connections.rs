@@ -5,6 +5,7 @@ use tokio::time::sleep;
 
 use super::*;
 use crate::cluster::{Clients, Connection, Connections};
+use crate::latest::Latest;
 
 /// How an API server responds to a request for the Lease.
 #[derive(Clone, Copy)]
@@ -12,6 +13,9 @@ enum Behavior {
     RespondsAfter(Duration),
     Hangs,
     Rejects(u16),
+    /// The server is healthy, but a connection to it takes this long to open. As with hyper, the attempt ends when the
+    /// request that began it is dropped.
+    OpensAfter(Duration),
 }
 
 const HEALTHY: Behavior = Behavior::RespondsAfter(Duration::ZERO);
@@ -27,20 +31,24 @@ impl Route {
     fn to(world: &World, connection: Connection) -> Self {
         let (server, behaviors) = (Server::default(), Arc::new(Mutex::new([HEALTHY; 2])));
         let (current, storage) = (behaviors.clone(), world.server.client());
-        let behavior = move || current.lock().unwrap()[usize::from(connection.generation() > 0)];
-        server.respond_by_default(move |request| match behavior() {
-            Behavior::Hangs => no_response(),
-            Behavior::Rejects(code) => rejection(code, "", 0),
-            Behavior::RespondsAfter(latency) => {
-                let head = http::Request::builder().method(&*request.method).uri(&request.uri);
-                let (request, storage) = (head.body(request.body.clone().into_bytes()).unwrap(), storage.clone());
-                async move {
-                    sleep(latency).await;
-                    let lease = storage.request_text(request).await?;
-                    reply(200, fixed_body(&[&lease])).await
-                }
-                .boxed()
+        let open_generation = Latest::new(None);
+        server.respond_by_default(move |request| {
+            let generation = connection.generation();
+            let behavior = current.lock().unwrap()[usize::from(generation > 0)];
+            let delay = match behavior {
+                Behavior::Hangs => return no_response(),
+                Behavior::Rejects(code) => return rejection(code, "", 0),
+                Behavior::RespondsAfter(latency) => sleep(latency).boxed(),
+                Behavior::OpensAfter(time) => wait_until_open(open_generation.clone(), generation, time).boxed(),
+            };
+            let head = http::Request::builder().method(&*request.method).uri(&request.uri);
+            let (request, storage) = (head.body(request.body.clone().into_bytes()).unwrap(), storage.clone());
+            async move {
+                delay.await;
+                let lease = storage.request_text(request).await?;
+                reply(200, fixed_body(&[&lease])).await
             }
+            .boxed()
         });
         Self { server, behaviors }
     }
@@ -57,6 +65,13 @@ impl Route {
     fn reads(&self) -> usize {
         self.server.requests().len()
     }
+}
+
+/// Opens the connection `generation` in `time`, unless another request opens it sooner.
+async fn wait_until_open(open_generation: Latest<Option<u64>>, generation: u64, time: Duration) {
+    let opened_by_another = open_generation.wait_for(|open| *open == Some(generation));
+    _ = tokio::time::timeout(time, opened_by_another).await;
+    open_generation.update(|open| *open = Some(generation));
 }
 
 /// A leader that renews its Lease and checks its connections in the background.
@@ -110,6 +125,17 @@ impl Leader {
         for route in [&self.leases, &self.requests, &self.watches] {
             route.set(behavior);
         }
+    }
+
+    /// The whole seconds until each of the next `count` reconnects of `connection`.
+    async fn time_reconnects(&self, connection: &Connection, count: usize) -> Vec<u64> {
+        let mut seconds = Vec::new();
+        for _ in 0..count {
+            let begun = self.clock.mono();
+            assert!(run_for(secs(60), connection.next_reconnect()).await);
+            seconds.push((self.clock.mono() - begun).as_secs());
+        }
+        seconds
     }
 
     /// Lets `seconds` pass, in each of which `connection` makes progress.
@@ -183,12 +209,21 @@ async fn a_server_that_hangs_or_rejects_is_left_once_with_both_connections() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn watches_whose_own_read_succeeds_stay_while_the_requests_move() {
+async fn the_watches_follow_the_requests_although_their_own_read_succeeds() {
     let leader = Leader::start().await;
-    leader.requests.set(Behavior::Hangs);
+    leader.requests.set_until_reconnect(Behavior::Hangs);
     sleep(secs(60)).await;
-    let [requests, watches] = leader.reconnects();
-    assert!(requests > 10 && watches == 0, "{requests} {watches}");
+    assert_eq!(leader.reconnects(), [1, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn healthy_watches_that_follow_the_requests_to_the_failed_server_leave_it_again() {
+    let leader = Leader::start().await;
+    leader.requests.set_until_reconnect(Behavior::Hangs);
+    assert!(run_for(secs(8), leader.connections.watches.next_reconnect()).await);
+    leader.watches.set(Behavior::Hangs);
+    sleep(secs(4)).await;
+    assert_eq!(leader.reconnects(), [1, 2]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -213,14 +248,46 @@ async fn a_long_list_is_not_interrupted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_new_connection_to_a_failed_server_is_left_after_three_seconds() {
+async fn two_of_three_new_connections_to_a_failed_server_are_left_after_three_seconds() {
     for behavior in [Behavior::Hangs, Behavior::Rejects(500), Behavior::Rejects(504)] {
         let leader = Leader::start().await;
         leader.requests.set(behavior);
         leader.watches.set(behavior);
         leader.connections.requests.next_reconnect().await;
-        sleep(secs(31)).await;
-        assert_eq!(leader.reconnects(), [1 + 10, 1 + 10]);
+        for _ in 0..3 {
+            let attempts = leader.time_reconnects(&leader.connections.requests, 3).await;
+            assert!(matches!(attempts[..], [3, 3, 5..=13]), "{attempts:?}");
+        }
+        sleep(secs(1)).await;
+        assert_eq!(leader.reconnects(), [1 + 9, 1 + 9]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_third_connection_is_kept_if_it_opens_within_the_connect_timeout() {
+    for renewal_latency_ms in [0, 1100] {
+        for seconds in [4, 5, 10] {
+            let leader = Leader::start().await;
+            leader.leases.set(Behavior::RespondsAfter(Duration::from_millis(renewal_latency_ms)));
+            leader.requests.set(Behavior::OpensAfter(secs(seconds)));
+            leader.watches.set(Behavior::OpensAfter(secs(seconds)));
+            sleep(secs(300)).await;
+            assert_eq!(leader.reconnects(), [3, 3], "{seconds} s to open, {renewal_latency_ms} ms to renew");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_failure_gets_two_short_checks_again() {
+    for failed_attempts in [1, 2] {
+        let leader = Leader::start().await;
+        leader.requests.set(Behavior::Hangs);
+        leader.time_reconnects(&leader.connections.requests, 1 + failed_attempts).await;
+        leader.requests.set(HEALTHY);
+        sleep(secs(60)).await;
+        leader.requests.set(Behavior::Hangs);
+        let attempts = leader.time_reconnects(&leader.connections.requests, 3).await;
+        assert_eq!(attempts[1..], [3, 3]);
     }
 }
 
@@ -232,7 +299,7 @@ async fn a_slow_new_connection_is_kept_if_the_renewals_are_slow_too() {
     leader.leases.set(Behavior::RespondsAfter(Duration::from_millis(1500)));
     leader.requests.set(Behavior::RespondsAfter(secs(4)));
     sleep(secs(60)).await;
-    assert_eq!(leader.reconnects(), [1, 0]);
+    assert_eq!(leader.reconnects(), [1, 1]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -253,7 +320,7 @@ async fn a_new_connection_that_makes_progress_is_kept_although_its_reads_fail() 
     leader.requests.set(Behavior::Hangs);
     leader.connections.requests.next_reconnect().await;
     leader.make_progress(&leader.connections.requests, 60).await;
-    assert_eq!(leader.reconnects(), [1, 0]);
+    assert_eq!(leader.reconnects(), [1, 1]);
 }
 
 #[tokio::test(start_paused = true)]
