@@ -1,10 +1,24 @@
-//! Checks the samples and the links between documents. The manifests have their own suite, `commands::deployment`.
+//! Checks the samples, and the links and command blocks of the documents. The manifests have their own suite,
+//! `commands::deployment`.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+
+const FOLDERS_WITH_PAGES: [&str; 10] = [
+    ".",
+    "config",
+    "deploy/helm/cronjob-controller",
+    "docs",
+    "docs/adr",
+    "docs/development",
+    "docs/guides",
+    "docs/operate",
+    "docs/reference",
+    "docs/start",
+];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -38,8 +52,7 @@ fn the_samples_show_both_apis_every_policy_and_each_trap() {
 #[test]
 fn every_link_between_documents_leads_somewhere() {
     let mut broken = Vec::new();
-    let manual = ["start", "guides", "operate", "reference", "adr", "development"].map(|name| format!("docs/{name}"));
-    for folder in manual.iter().map(String::as_str).chain([".", "docs", "config", "deploy/helm/cronjob-controller"]) {
+    for folder in FOLDERS_WITH_PAGES {
         for file in files(folder, "md") {
             let text = fs::read_to_string(root().join(&file)).unwrap();
             let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
@@ -57,6 +70,38 @@ fn every_link_between_documents_leads_somewhere() {
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+/// In an interactive zsh, the default shell of macOS, `#` starts no comment. The words after it become arguments.
+#[test]
+fn no_command_block_has_a_comment() {
+    let mut comments = Vec::new();
+    for page in FOLDERS_WITH_PAGES.into_iter().flat_map(|folder| files(folder, "md")) {
+        let text = fs::read_to_string(root().join(&page)).unwrap();
+        for line in comments_in_command_blocks(&text) {
+            comments.push(format!("{page}: {line}"));
+        }
+    }
+    assert!(comments.is_empty(), "move these comments into the text:\n{}", comments.join("\n"));
+}
+
+#[test]
+fn a_comment_is_a_word_of_a_command_block_that_starts_with_a_hash() {
+    let page = "# Title\n```console\nls # all\ncurl host/#top\n```\n```yaml\na: 1 # one\n```\n1. Step\n   ```sh\n   #why\n   ```\n";
+    assert_eq!(comments_in_command_blocks(page), ["ls # all", "   #why"]);
+}
+
+/// The lines that have a comment, in the code blocks of a shell or without a language.
+fn comments_in_command_blocks(page: &str) -> Vec<&str> {
+    let mut comments = Vec::new();
+    for block in page.split("```").skip(1).step_by(2) {
+        let mut lines = block.lines();
+        let language = lines.next().unwrap_or_default();
+        if ["", "console", "shell", "sh", "bash", "zsh"].contains(&language) {
+            comments.extend(lines.filter(|line| line.split_whitespace().any(|word| word.starts_with('#'))));
+        }
+    }
+    comments
 }
 
 /// Released charts, help texts and printed configurations name them. `commands::deployment` checks the alerts.

@@ -7,9 +7,22 @@ use crate::node::client::Node;
 
 /// The code blocks in this language between a heading and the next one.
 pub(crate) fn blocks(page: &str, heading: &str, language: &str) -> Vec<String> {
-    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).unwrap();
+    let text = read(page);
     let (_, rest) = text.split_once(&format!("## {heading}\n")).unwrap_or_else(|| panic!("{page} lacks {heading:?}"));
-    let code = rest.split("\n##").next().unwrap().split("```").skip(1).step_by(2);
+    blocks_in(rest.split("\n##").next().unwrap(), language)
+}
+
+/// The `console` blocks of a whole page.
+pub(crate) fn all_commands(page: &str) -> Vec<String> {
+    blocks_in(&read(page), "console")
+}
+
+fn read(page: &str) -> String {
+    fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).unwrap()
+}
+
+fn blocks_in(text: &str, language: &str) -> Vec<String> {
+    let code = text.split("```").skip(1).step_by(2);
     code.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).map(str::to_owned).collect()
 }
 

@@ -10,9 +10,10 @@ use serde_json::json;
 
 use crate::node::client::{Node, has_condition, name};
 use crate::node::installation::{self, JOB_CONTROLLER, NAME, NAMESPACE};
-use crate::node::manual::{blocks, commands, run};
+use crate::node::manual::{all_commands, blocks, commands, run};
 use crate::node::receiver::Receiver;
 use crate::node::workload::{cronjob, pod_spec};
+use crate::support::process::text;
 
 const PAGE: &str = "README.md";
 const REGISTRY: &str = "localhost/readme";
@@ -112,35 +113,87 @@ fn helm_blocks() -> [(String, [&'static str; 2]); 2] {
     [(install, ["REGISTRY", "WEBHOOK"]), (upgrade, ["REGISTRY", "HEARTBEAT"])]
 }
 
-/// Types a block into an interactive shell, which goes on after an error. Returns the programs that it called, and
-/// `values.yaml` if it wrote that. `kubectl create` fails, as it does for an object that exists.
-fn paste(block: &str, variables: &[&str]) -> Vec<String> {
-    let programs =
-        "docker() { echo docker; }; helm() { echo helm; }; kubectl() { echo kubectl; [[ $* != *create* ]]; }";
-    let folder = tempfile::tempdir().unwrap();
-    let input = folder.path().join("input");
-    fs::write(&input, format!("{programs}\n{block}\ntest -e values.yaml && echo values.yaml\n")).unwrap();
-    // In a session of its own, the shell cannot take over the terminal of the tests.
-    let mut shell = Command::new("setsid");
-    shell.args(["--wait", "bash", "--norc", "-i"]).current_dir(&folder).stdin(fs::File::open(input).unwrap());
-    shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", folder.path());
-    let output = shell.envs(variables.iter().map(|name| (name, "example"))).output().unwrap();
-    String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
+/// An interactive shell that reads no startup files.
+type Shell = [&'static str; 3];
+
+const BASH: Shell = ["bash", "--norc", "-i"];
+/// The default shell of macOS.
+const ZSH: Shell = ["zsh", "-f", "-i"];
+
+/// Each prints its name and its arguments. `kubectl create` fails, as it does for an object that exists.
+const STAND_INS: &str = r#"
+called() { printf '%s|' "$@"; echo; }
+cargo() { called cargo "$@"; }
+docker() { called docker "$@"; }
+helm() { called helm "$@"; }
+kubectl() { called kubectl "$@"; [[ $* != *create* ]]; }
+"#;
+
+/// What a pasted block has done.
+#[derive(Debug, Default, PartialEq)]
+struct Effects {
+    /// The lines that [`STAND_INS`] printed.
+    calls: Vec<String>,
+    /// The text of `values.yaml`.
+    values: Option<String>,
 }
 
-#[test]
-fn a_block_with_an_unset_variable_does_nothing() {
+/// Types a block into an interactive shell, which goes on after an error.
+fn paste(shell: Shell, block: &str, variables: &[&str]) -> Effects {
+    let folder = tempfile::tempdir().unwrap();
+    let input = folder.path().join("input");
+    fs::write(&input, format!("{STAND_INS}\n{block}\necho end\n")).unwrap();
+    // In a session of its own, the shell cannot take over the terminal of the tests.
+    let mut command = Command::new("setsid");
+    command.arg("--wait").args(shell).current_dir(&folder).stdin(fs::File::open(input).unwrap());
+    command.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", folder.path());
+    let output = command.envs(variables.iter().map(|name| (name, "example"))).output().unwrap();
+
+    let (printed, errors) = (text(&output.stdout), text(&output.stderr));
+    let Some(calls) = printed.strip_suffix("end\n") else {
+        panic!("{shell:?} did not reach the end of this block:\n{block}\n{errors}");
+    };
+    let values = fs::read_to_string(folder.path().join("values.yaml")).ok();
+    Effects { calls: calls.lines().map(str::to_owned).collect(), values }
+}
+
+fn assert_an_unset_variable_stops_each_block(shell: Shell) {
     for (block, variables) in helm_blocks() {
         for only in variables {
-            assert_eq!(paste(&block, &[only]), [""; 0], "with only {only}:\n{block}");
+            assert_eq!(paste(shell, &block, &[only]), Effects::default(), "with only {only}:\n{block}");
         }
     }
 }
 
 #[test]
+fn a_block_with_an_unset_variable_does_nothing() {
+    assert_an_unset_variable_stops_each_block(BASH);
+}
+
+#[test]
+#[ignore = "needs zsh"]
+fn a_block_with_an_unset_variable_does_nothing_in_zsh() {
+    assert_an_unset_variable_stops_each_block(ZSH);
+}
+
+#[test]
 fn a_block_reaches_helm_when_it_is_pasted_again() {
     for (block, variables) in helm_blocks() {
-        let effects = paste(&block, &variables);
-        assert!(effects.contains(&"helm".to_owned()) && effects.contains(&"values.yaml".to_owned()), "{effects:?}");
+        let Effects { calls, values } = paste(BASH, &block, &variables);
+        assert!(calls.iter().any(|call| call.starts_with("helm|")), "{calls:?}");
+        assert!(values.unwrap().contains("cronJobs: "), "{block}");
+    }
+}
+
+#[test]
+#[ignore = "needs zsh"]
+fn every_block_does_the_same_in_zsh_as_in_bash() {
+    let variables = ["REGISTRY", "WEBHOOK", "HEARTBEAT"];
+    let blocks = all_commands(PAGE);
+    assert!(!blocks.is_empty());
+    for block in blocks {
+        let in_bash = paste(BASH, &block, &variables);
+        assert!(!in_bash.calls.is_empty(), "no stand-in was called:\n{block}");
+        assert_eq!(paste(ZSH, &block, &variables), in_bash, "{block}");
     }
 }
