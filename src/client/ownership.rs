@@ -92,7 +92,7 @@ impl ConflictingOwner {
     }
 }
 
-/// Reads the ownership information in the JSON of one CronJob.
+/// Reads the ownership information in the JSON of one object, usually a CronJob.
 pub(crate) struct FieldOwners<'a>(pub(crate) &'a Value);
 
 impl FieldOwners<'_> {

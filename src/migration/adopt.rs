@@ -38,7 +38,7 @@ pub(crate) async fn adopt(
                 "the holder of the Lease {} only observes (--cronjob-controller=none), so adopted CronJobs would not \
                  run; pass --force, or {}",
                 installation.lease,
-                installation.upgrade_advice(client)
+                installation.upgrade_advice(client).await
             ),
             Ok(Leader::Elected { .. }) => {}
             // A dry run may precede the installation.

@@ -55,7 +55,7 @@ pub(crate) async fn check_installation(
         Ok(Leader::Elected { holder, .. }) => report.info(format!("leader: {holder}")),
         Ok(Leader::Observer { holder, .. }) => {
             report.info(format!("leader: {holder}"));
-            let upgrade = installation.upgrade_advice(client);
+            let upgrade = installation.upgrade_advice(client).await;
             report.info(format!("mode: only observes (--cronjob-controller=none); to adopt CronJobs, {upgrade}"));
         }
         Ok(absent) => {

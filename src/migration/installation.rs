@@ -61,9 +61,17 @@ impl Installation {
     }
 
     /// How to turn an installation that only observes CronJobs into one that runs them, and keep its other settings.
-    pub(super) fn upgrade_advice(&self, client: &Client) -> String {
+    pub(super) async fn upgrade_advice(&self, client: &Client) -> String {
         const WITHOUT_HELM: &str =
             "Without Helm, apply deploy/install-managed.yaml, or base your overlay on overlays/managed";
+        // Argo CD leaves no Helm release, and its selfHeal would undo only part of a manifest that is applied by hand.
+        if let Some(workload) = &self.workload
+            && workload.is_synced_by_argo_cd(client, self).await
+        {
+            return "change what the controller's Argo CD Application syncs: set the chart values cronJobs=marked and \
+                    rbac.jobs=true, or base your overlay on overlays/managed"
+                .to_owned();
+        }
         let release = self.workload.as_ref().and_then(Workload::release).unwrap_or("cronjob-controller");
         if self.workload.as_ref().is_some_and(|workload| !workload.has_this_chart()) {
             return format!(

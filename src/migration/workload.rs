@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
 use super::Installation;
-use crate::client::{Client, Leader, collection};
+use crate::client::{Client, FieldOwners, Leader, collection};
 use crate::util::percent;
 
 const SUBCHART_ANNOTATION: &str = "cronjob-controller.dev/subchart";
@@ -20,11 +20,13 @@ impl Workload {
         if let Ok(pod) = Self::of_leader(client, installation).await {
             return Some(pod);
         }
-        let path = collection::<Deployment>(Some(&installation.service_account.namespace));
-        let mut templates = Vec::new();
-        client.list(&path, CONTROLLERS, |object| templates.push(object["spec"]["template"].clone())).await.ok()?;
-        let [template] = <[Value; 1]>::try_from(templates).ok()?;
-        Some(Self(template))
+        let deployments = controller_deployments(client, installation).await.ok()?;
+        let [deployment] = deployments.as_slice() else { return None };
+        Some(Self::of_deployment(deployment))
+    }
+
+    fn of_deployment(deployment: &Value) -> Self {
+        Self(deployment["spec"]["template"].clone())
     }
 
     pub(super) async fn of_leader(client: &Client, installation: &Installation) -> anyhow::Result<Self> {
@@ -60,6 +62,14 @@ impl Workload {
         self.version() == Some(env!("CARGO_PKG_VERSION")) && self.annotation(SUBCHART_ANNOTATION).is_none()
     }
 
+    /// Whether Argo CD syncs its Deployment. Returns `false` if the user may not list Deployments.
+    pub(super) async fn is_synced_by_argo_cd(&self, client: &Client, installation: &Installation) -> bool {
+        let Ok(deployments) = controller_deployments(client, installation).await else { return false };
+        // Argo CD can overwrite the instance label of the Deployment itself, so that of its Pod template is compared.
+        let own = deployments.iter().find(|deployment| Self::of_deployment(deployment).release() == self.release());
+        own.is_some_and(|deployment| FieldOwners(deployment).is_synced_by_argo_cd())
+    }
+
     pub(super) fn annotation(&self, key: &str) -> Option<&str> {
         self.0["metadata"]["annotations"][key].as_str()
     }
@@ -73,4 +83,12 @@ impl Workload {
         let mut arguments = self.containers().filter_map(|container| container["args"].as_array()).flatten();
         arguments.any(|argument| argument == "--cronjob-controller=marked")
     }
+}
+
+/// The Deployments of all controllers in the installation's namespace.
+async fn controller_deployments(client: &Client, installation: &Installation) -> anyhow::Result<Vec<Value>> {
+    let path = collection::<Deployment>(Some(&installation.service_account.namespace));
+    let mut deployments = Vec::new();
+    client.list(&path, CONTROLLERS, |deployment| deployments.push(deployment.clone())).await?;
+    Ok(deployments)
 }
