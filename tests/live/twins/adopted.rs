@@ -46,15 +46,15 @@ async fn reporting_delays_no_run_while_its_requests_are_slow() {
     let pairs = script::draw(seed, PAIRS, &POLICIES, &ACTIONS);
     let start = script::start().await;
     tokio::join!(worlds[0].create(&pairs, adopt), worlds[1].create(&pairs, adopt_and_report));
-    let differences = script::play(&pairs, &worlds, start).await;
+    let mismatches = script::play(&pairs, &worlds, start).await;
 
     let jobs = worlds[0].created_jobs();
     println!(
         "adopted, seed {seed}: {} of {PAIRS} pairs differ; {jobs} Jobs without reports; {} requests held; {} notifications",
-        differences.len(),
+        mismatches.len(),
         proxy.count(),
         receiver.count(),
     );
-    assert!(differences.is_empty(), "{}\n{}", differences.join("\n"), plane.logged("reported"));
+    assert!(mismatches.is_empty(), "{}\n{}", script::describe(&mismatches), plane.logged("reported"));
     assert!(jobs > 2 * PAIRS && proxy.count() > 0 && receiver.count() > 0, "too little has happened");
 }

@@ -6,9 +6,9 @@ use chrono::TimeDelta;
 
 use super::conflicts::AuditLog;
 use super::kind::Kind;
-use super::script::{self, Action};
+use super::script::{self, Action, Mismatch};
 use super::servers::{Server, controller};
-use super::world::World;
+use super::world::{Difference, World};
 use super::{UNTHROTTLED, seed};
 use crate::support::controlplane::{ControlPlane, Options};
 use crate::support::process::KillOnDrop;
@@ -87,18 +87,39 @@ async fn compare(plane: &ControlPlane, audit: &AuditLog, kind: Kind, seed: u64) 
         script::wait_until(start + TimeDelta::milliseconds(3 * 60_000 - 300)).await;
         KillOnDrop::spawn(&mut observer)
     };
-    let (differences, _second) = tokio::join!(script::play(&pairs, &worlds, start), restart);
+    let (mismatches, _second) = tokio::join!(script::play(&pairs, &worlds, start), restart);
 
     let (writes, jobs) = (audit.writes(OBSERVER), worlds[0].created_jobs());
     println!(
         "{kind:?}, seed {seed}: {} of {PAIRS} pairs differ; {jobs} Jobs alone; {} writes of ours, {} conflicts; {} notifications",
-        differences.len(),
+        mismatches.len(),
         writes.ours,
         writes.conflicts.len(),
         receiver.count(),
     );
-    assert!(differences.is_empty(), "{}", differences.join("\n"));
+    if is_tolerated(kind, &mismatches) {
+        println!("tolerated, because only the unobserved twin was late: {}", script::describe(&mismatches));
+    } else {
+        assert!(mismatches.is_empty(), "{}", script::describe(&mismatches));
+    }
     assert!(writes.conflicts.len() <= MOST_CONFLICTS, "{:#?}", writes.conflicts);
     assert!(jobs > 2 * PAIRS && writes.ours > 2 * PAIRS && receiver.count() > PAIRS, "too little has happened");
     assert_eq!((worlds[0].histories().len(), worlds[1].histories().len()), (0, PAIRS));
+}
+
+/// Volcano can create a Job late by itself. One such Job of a CronJob that is not observed says nothing about observing.
+fn is_tolerated(kind: Kind, mismatches: &[Mismatch]) -> bool {
+    let [only] = mismatches else { return false };
+    kind == Kind::Volcano && only.difference == Difference::LateControl
+}
+
+#[test]
+fn only_one_late_control_beside_volcano_is_tolerated() {
+    let late_control = || Mismatch { difference: Difference::LateControl, description: String::new() };
+    let other = || Mismatch { difference: Difference::Other, description: String::new() };
+    assert!(is_tolerated(Kind::Volcano, &[late_control()]));
+    assert!(!is_tolerated(Kind::Kubernetes, &[late_control()]));
+    assert!(!is_tolerated(Kind::Volcano, &[other()]));
+    assert!(!is_tolerated(Kind::Volcano, &[late_control(), late_control()]));
+    assert!(!is_tolerated(Kind::Volcano, &[late_control(), other()]));
 }

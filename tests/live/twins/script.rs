@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
-use super::world::World;
+use super::world::{Difference, World};
 
 pub(super) const EVERY_MINUTE: &str = "* * * * *";
 pub(super) const LEAP_DAY: &str = "0 0 29 2 *";
@@ -90,37 +90,54 @@ pub(super) async fn wait_until(at: DateTime<Utc>) {
     tokio::time::sleep((at - Clock::system().wall()).to_std().unwrap_or_default()).await;
 }
 
-/// Plays all pairs at once. Returns the first difference of each pair that has one.
-pub(super) async fn play(pairs: &[Pair], worlds: &[World; 2], start: DateTime<Utc>) -> Vec<String> {
-    let results = join_all(pairs.iter().map(|pair| play_pair(pair, worlds, start))).await;
-    results.into_iter().filter_map(Result::err).collect()
+/// A pair whose twins differ.
+pub(super) struct Mismatch {
+    pub(super) difference: Difference,
+    pub(super) description: String,
 }
 
-async fn play_pair(pair: &Pair, worlds: &[World; 2], start: DateTime<Utc>) -> Result<(), String> {
+pub(super) fn describe(mismatches: &[Mismatch]) -> String {
+    Vec::from_iter(mismatches.iter().map(|mismatch| mismatch.description.as_str())).join("\n")
+}
+
+/// Plays all pairs at once, and returns those that differ. The first world is the control.
+pub(super) async fn play(pairs: &[Pair], worlds: &[World; 2], start: DateTime<Utc>) -> Vec<Mismatch> {
+    let results = join_all(pairs.iter().map(|pair| play_pair(pair, worlds, start))).await;
+    results.into_iter().flatten().collect()
+}
+
+/// Stops at the first difference. After a late control it goes on, so that this hides no other difference.
+async fn play_pair(pair: &Pair, worlds: &[World; 2], start: DateTime<Utc>) -> Option<Mismatch> {
     let end = (TimeDelta::minutes(MINUTES.end() + 1) + TimeDelta::seconds(10), Action::Hang);
     let mut done = Vec::new();
+    let mut late_control = None;
     for (after, action) in pair.actions.iter().copied().chain([end]) {
         wait_until(start + after).await;
-        if let Err(difference) = agree(&pair.name, worlds).await {
+        if let Err((difference, facts)) = agree(&pair.name, worlds).await {
             let Pair { name, policy, ttl_s, .. } = pair;
-            return Err(format!("{name} ({policy}, TTL {ttl_s:?}) after {}:\n{difference}", done.join(", ")));
+            let description = format!("{name} ({policy}, TTL {ttl_s:?}) after {}:\n{facts}", done.join(", "));
+            let mismatch = Mismatch { difference, description };
+            match difference {
+                Difference::LateControl => late_control = Some(mismatch),
+                Difference::Other => return Some(mismatch),
+            }
         }
         join_all(worlds.iter().map(|world| world.act(&pair.name, action))).await;
         done.push(format!("{} {action:?}", (start + after).format("%M:%S")));
     }
-    Ok(())
+    late_control
 }
 
-async fn agree(name: &str, [one, other]: &[World; 2]) -> Result<(), String> {
+/// Waits until the twins agree. The error has their difference, and the facts of both.
+async fn agree(name: &str, [control, other]: &[World; 2]) -> Result<(), (Difference, String)> {
     let clock = Clock::system();
     let until = clock.mono() + PATIENCE;
     loop {
-        let (first, second) = (one.facts(name), other.facts(name));
-        if first.agrees_with(&second) {
-            return Ok(());
-        }
-        if clock.mono() > until {
-            return Err(format!("  {}: {first:?}\n  {}: {second:?}", one.namespace, other.namespace));
+        let (first, second) = (control.facts(name), other.facts(name));
+        let Some(difference) = second.difference_from(&first) else { return Ok(()) };
+        // Waiting changes no Job's creation time, and would delay the pair's next action.
+        if difference == Difference::LateControl || clock.mono() > until {
+            return Err((difference, format!("  {}: {first:?}\n  {}: {second:?}", control.namespace, other.namespace)));
         }
         tokio::time::sleep(Duration::from_millis(250)).await;
     }

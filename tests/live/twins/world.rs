@@ -35,13 +35,30 @@ pub(super) struct Facts {
     last_schedule_time: Option<String>,
 }
 
+/// How a CronJob differs from its twin in the control, the world that is left alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Difference {
+    /// They agree in everything, except that the control got one or more of its Jobs later.
+    LateControl,
+    Other,
+}
+
 impl Facts {
-    pub(super) fn agrees_with(&self, other: &Self) -> bool {
-        let mut jobs = self.created.iter().zip(&other.created);
-        self.created.len() == other.created.len()
-            && jobs.all(|(one, other)| one.0 == other.0 && (one.1 - other.1).abs() <= SAME_TIME)
-            && self.active == other.active
-            && self.last_schedule_time == other.last_schedule_time
+    pub(super) fn difference_from(&self, control: &Self) -> Option<Difference> {
+        let has_same_status = self.active == control.active && self.last_schedule_time == control.last_schedule_time;
+        if !has_same_status || self.created.len() != control.created.len() {
+            return Some(Difference::Other);
+        }
+        let mut difference = None;
+        for ((job, at), (control_job, control_at)) in self.created.iter().zip(&control.created) {
+            if job != control_job || *at - *control_at > SAME_TIME {
+                return Some(Difference::Other);
+            }
+            if *control_at - *at > SAME_TIME {
+                difference = Some(Difference::LateControl);
+            }
+        }
+        difference
     }
 }
 
@@ -166,4 +183,31 @@ fn creation_time(object: &Value) -> DateTime<Utc> {
 
 fn is_child(job: &Value, cronjob: &str) -> bool {
     job["metadata"]["ownerReferences"][0]["name"] == cronjob
+}
+
+#[test]
+fn a_late_control_is_told_from_every_other_difference() {
+    // Each Job with its delay in seconds.
+    let facts = |jobs: &[(&str, i64)]| {
+        let created =
+            jobs.iter().map(|(name, delay_s)| (name.to_string(), DateTime::UNIX_EPOCH + TimeDelta::seconds(*delay_s)));
+        Facts { created: created.collect(), active: Vec::new(), last_schedule_time: None }
+    };
+    let punctual = facts(&[("a", 0), ("b", 0)]);
+    let nearly_late = facts(&[("a", 10), ("b", 0)]);
+    let late = facts(&[("a", 11), ("b", 0)]);
+    assert_eq!(punctual.difference_from(&nearly_late), None);
+    assert_eq!(nearly_late.difference_from(&punctual), None);
+    assert_eq!(punctual.difference_from(&late), Some(Difference::LateControl));
+    assert_eq!(late.difference_from(&punctual), Some(Difference::Other));
+
+    for twin in [
+        facts(&[("a", 0), ("b", 11)]),
+        facts(&[("a", 0), ("c", 0)]),
+        facts(&[("a", 0)]),
+        Facts { active: vec!["b".to_owned()], ..facts(&[("a", 0), ("b", 0)]) },
+        Facts { last_schedule_time: Some("b".to_owned()), ..facts(&[("a", 0), ("b", 0)]) },
+    ] {
+        assert_eq!(twin.difference_from(&late), Some(Difference::Other), "{twin:?}");
+    }
 }
