@@ -220,8 +220,8 @@ async fn the_watches_follow_the_requests_although_their_own_read_succeeds() {
 async fn healthy_watches_that_follow_the_requests_to_the_failed_server_leave_it_again() {
     let leader = Leader::start().await;
     leader.requests.set_until_reconnect(Behavior::Hangs);
+    *leader.watches.behaviors.lock().unwrap() = [HEALTHY, Behavior::Hangs];
     assert!(run_for(secs(8), leader.connections.watches.next_reconnect()).await);
-    leader.watches.set(Behavior::Hangs);
     sleep(secs(4)).await;
     assert_eq!(leader.reconnects(), [1, 2]);
 }
