@@ -178,6 +178,9 @@ fn check_cronjob<'a>(
     metadata::check_adoption(check, &cronjob);
     metadata::check_output(check, flavor, &cronjob);
     runs::check_time_limit(check, flavor, &cronjob);
+    if flavor == Flavor::Volcano {
+        runs::check_restart_policies(check, patches);
+    }
     let calendar = calendars.resolve(check, &cronjob);
     let plan = Plan::of(cronjob.into(), calendar, options.zone, options.now);
     let pending_runs = plan.pending_runs().ok()?.clone();

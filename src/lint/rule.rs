@@ -82,6 +82,7 @@ rules! {
     ShortMonth "short-month" Warning "some months lack the day",
     EveryMinute "every-minute" Warning "the hour is set but the minute is not",
     NoFutureRuns "no-future-runs" Warning "the policies leave no future run",
+    NeverSucceeds "never-succeeds" Warning "every Pod of a Volcano Job restarts its containers for ever",
     ForbidWithoutLimit "forbid-without-limit" Warning "one stuck Job would block all later runs",
     PoolWithoutLimit "pool-without-limit" Warning "one stuck Job would keep a slot of its pool for ever",
     PoolLimitConflict "pool-limit-conflict" Warning "the members of a pool give different limits",

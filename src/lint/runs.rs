@@ -9,9 +9,11 @@ use super::expression::{schedule_field, split_zone};
 use super::finding::{Check, annotation_field};
 use super::structure::{JOB_SPEC, pod_templates};
 use super::{LintOptions, LintRule};
+use crate::manifest::ManifestObject;
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, Policy, WallTime};
 use crate::plan::{CronJobObject, Dst, PREFIX, PendingRuns, Plan};
 use crate::schedule::{Zone, clock_change};
+use crate::schema::path;
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 const HOUR: TimeDelta = TimeDelta::hours(1);
@@ -91,6 +93,28 @@ pub(super) fn check_deadline(check: &mut Check<'_>, cronjob: &CronJobObject) {
     };
     let message = format!("a run is lost whenever the controller is over {seconds} s late, as in a failover");
     check.report(LintRule::ShortDeadline, &field, message, "allow 60 seconds or more");
+}
+
+/// Reports a Volcano CronJob none of whose Pods can succeed. One of `patches` may replace the tasks of a Kustomize base.
+pub(super) fn check_restart_policies(check: &mut Check<'_>, patches: &[ManifestObject]) {
+    let tasks = format!("{JOB_SPEC}.tasks");
+    let replaces_tasks =
+        |patch: &ManifestObject| patch.name() == check.object.name() && !path::get(&patch.value, &tasks).is_null();
+    if patches.iter().any(replaces_tasks) {
+        return;
+    }
+    let templates = pod_templates(check, Flavor::Volcano);
+    let fields: Vec<String> = templates.iter().map(|template| format!("{template}.spec.restartPolicy")).collect();
+    let always_restarts = |field: &String| {
+        let policy = check.get(field);
+        policy.is_null() || policy == "" || policy == "Always"
+    };
+    if let Some(first) = fields.first()
+        && fields.iter().all(always_restarts)
+    {
+        let message = "every task has restartPolicy Always, which is also the default, so no Pod can succeed";
+        check.report(LintRule::NeverSucceeds, first, message, "set it to Never or OnFailure in the tasks that end");
+    }
 }
 
 /// Reports a CronJob with `concurrencyPolicy: Forbid` or a pool whose Jobs have no time limit, because one stuck Job

@@ -25,6 +25,7 @@ spec:
         replicas: 1
         template:
           spec:
+            restartPolicy: Never
             containers: [{name: main, image: busybox}]
 "#;
 

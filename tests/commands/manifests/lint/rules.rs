@@ -80,6 +80,17 @@ fn any_time_limit_satisfies_forbid() {
 }
 
 #[test]
+fn a_volcano_job_needs_a_task_whose_pods_can_succeed() {
+    let with_policy = |policy: &str| VOLCANO.replace("restartPolicy: Never", policy);
+    let server = "      - {name: server, template: {spec: {containers: [{name: main, image: busybox}]}}}\n";
+    expect(&[
+        (with_policy(""), "never-succeeds", "tasks[0].template.spec.restartPolicy"),
+        (with_policy("restartPolicy: Always") + server, "never-succeeds", "Never or OnFailure"),
+        (with_policy("restartPolicy: OnFailure") + server, "", ""),
+    ]);
+}
+
+#[test]
 fn adoption_needs_both_marks_and_the_real_deadline_is_checked() {
     let zero = with("schedule", "startingDeadlineSeconds: 0");
     let labelled = |manifest: &str| with_metadata(manifest, "labels: {@/managed: 'true'}");
