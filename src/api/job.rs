@@ -187,9 +187,12 @@ pub(super) struct Condition<'a> {
 
 /// `status` of a Volcano Job.
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct PhaseStatus {
     state: Option<State>,
+    /// One item for each phase that it has had.
+    conditions: Value,
+    retry_count: Value,
     pending: Value,
     running: Value,
     succeeded: Value,
@@ -260,6 +263,7 @@ impl StatusSummary {
             },
             failed_pods: count(&status.failed),
             has_backoff_limit: true,
+            has_run: false,
             condition: condition
                 .map(|condition| reason_and_message(&condition.kind, &condition.reason, &condition.message)),
             since: condition.and_then(|condition| condition.last_transition_time).map(|time| time.0),
@@ -295,6 +299,8 @@ impl StatusSummary {
         };
         let phase = state.phase.as_deref().filter(|phase| !matches!(*phase, "Pending" | "Running"));
         let is_running = state.phase.as_deref() == Some("Running") || count(&status.running) > 0;
+        let has_been_running =
+            || status.conditions.as_array().is_some_and(|all| all.iter().any(|it| it["status"] == "Running"));
         let progress = || JobProgress {
             state: match phase {
                 Some("Failed" | "Terminating" | "Terminated") => JobState::Failed,
@@ -307,6 +313,7 @@ impl StatusSummary {
             },
             failed_pods: count(&status.failed),
             has_backoff_limit: false,
+            has_run: count(&status.retry_count) > 0 || has_been_running(),
             condition: phase.map(|phase| reason_and_message(phase, &state.reason, &state.message)),
             since: phase.and(state.last_transition_time).map(|time| time.0),
             completed: Box::default(),

@@ -56,6 +56,8 @@ pub(crate) struct PodAttempt {
     pub(crate) running: Option<(Box<str>, Option<WallTime>)>,
     /// The newest start among its running containers, without the sidecars.
     pub(crate) newest_start: Option<WallTime>,
+    /// The name and the last start of each container that has started. It is empty once the Pod has ended.
+    pub(crate) last_starts: Box<[(Box<str>, WallTime)]>,
     /// When it last made progress, or when its current obstacle began.
     pub(crate) since: Option<WallTime>,
     /// The last obstacle that its status has shown since it made progress. The status shows none while the kubelet
@@ -168,6 +170,7 @@ impl PodAttempt {
             restarts: view.restarts(),
             running: view.running(),
             newest_start: view.newest_start(),
+            last_starts: if has_ended { Box::default() } else { view.last_starts() },
             since: view.last_progress(),
             last_obstacle,
             failures: view.failures(),
@@ -231,6 +234,16 @@ impl PodAttempt {
     pub(crate) fn working_since(&self) -> Option<WallTime> {
         let started = self.newest_start?;
         (Some(started) >= self.failed_at()).then_some(started)
+    }
+
+    /// Whether `container`, or else any of its containers, has started after `time`.
+    pub(crate) fn has_started_after(&self, container: Option<&str>, time: Option<WallTime>) -> bool {
+        // A virtual kubelet may report the phase `Running` without any times.
+        if self.last_starts.is_empty() {
+            return self.stage == PodStage::Started;
+        }
+        let is_meant = |name: &str| container.is_none_or(|container| container == name);
+        self.last_starts.iter().any(|(name, start)| is_meant(name) && Some(*start) > time)
     }
 
     /// The kind of problem that its status shows, without considering events.

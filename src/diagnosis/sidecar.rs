@@ -46,6 +46,8 @@ pub(super) struct Lingering {
     /// The containers in the order of the Pod's spec, and whether each is running. It is empty if the annotation names
     /// the main container.
     order: Vec<(Box<str>, bool)>,
+    /// Whether a main container has finished with an error.
+    has_main_failed: bool,
 }
 
 impl Lingering {
@@ -59,6 +61,9 @@ impl Lingering {
         if !main.iter().any(|status| has_finished(view, status)) {
             return None;
         }
+        let has_error =
+            |status: &ContainerStatus| status.state.terminated.as_ref().is_some_and(|end| end.exit_code != 0);
+        let has_main_failed = main.iter().any(|status| has_finished(view, status) && has_error(status));
         let unfinished = main.iter().filter(|status| !has_finished(view, status));
         let undecided = unfinished.map(|status| status.name.clone()).collect();
 
@@ -70,7 +75,7 @@ impl Lingering {
                 order.push((container.name.clone(), is_running));
             }
         }
-        Some(Self { container: running.name.clone(), undecided, order })
+        Some(Self { container: running.name.clone(), undecided, order, has_main_failed })
     }
 
     /// Whether the template's first container is still running. That one usually does the work, whatever its name, so
@@ -80,7 +85,7 @@ impl Lingering {
         first.is_some_and(|(name, is_running)| *is_running && !PROXIES.contains(&&**name))
     }
 
-    /// The cause `Sidecar`, unless a main container may still be working. `failure` is that of the main container.
+    /// The cause `Sidecar`, unless a main container may still be working. `failure` is the first one in the Pod.
     pub(super) fn diagnosis(&self, job: &JobObject, failure: Option<Diagnosis>) -> Option<Diagnosis> {
         let progress = job.progress.as_deref()?;
         // A guess is accepted only once the Job has had to be stopped.
@@ -92,7 +97,7 @@ impl Lingering {
         if !are_all_injected {
             return None;
         }
-        let exit = failure.filter(|failure| failure.exit_code.is_some());
+        let exit = failure.filter(|failure| self.has_main_failed && failure.exit_code.is_some());
         Some(Diagnosis {
             container: Some(self.container.clone()),
             message: exit.as_ref().map(|exit| text::head(&exit.to_string())),

@@ -38,6 +38,7 @@ fn job(reason: Option<&str>) -> JobObject {
         state: if reason.is_some() { JobState::Failed } else { JobState::NoPod },
         failed_pods: 0,
         has_backoff_limit: true,
+        has_run: false,
         completed: "".into(),
         failed_indexes: "".into(),
         containers: "".into(),

@@ -22,6 +22,8 @@ pub(crate) struct HealthReason {
     pub(crate) job: Option<Box<Run>>,
     /// When the run failed or got stuck.
     pub(crate) began: WallTime,
+    /// For the failure of a backfill, when its Job was created.
+    pub(crate) backfilled_at: Option<WallTime>,
     /// Whether the problem is gone, and is listed only because it has been recurring.
     pub(crate) is_over: bool,
     /// Whether a user has suspended or paused the CronJob since the problem began. It then fires no alert.
@@ -36,6 +38,10 @@ pub(crate) struct ConditionState {
     pub(super) reasons: Vec<HealthReason>,
     /// See [`IncidentCondition::needs`].
     pub(super) needs: u8,
+    /// Whether the stored condition is about a run of a backfill.
+    pub(super) was_about_backfill: bool,
+    /// The success that repairs the run which the stored condition is about.
+    pub(super) repair: Option<RunKey>,
 }
 
 /// The health of a CronJob at one time.
@@ -51,8 +57,6 @@ pub(crate) struct Assessment {
     pub(super) behind: ConditionState,
     /// The run that cannot start or does not end.
     pub(crate) stuck: Option<HealthReason>,
-    /// The newest success.
-    pub(super) success: Option<RunKey>,
     /// Whether the newest run with a result has succeeded.
     pub(crate) has_succeeded: bool,
     /// The newest scheduled time that `spec.suspend` keeps from starting, and when that run would have started.
@@ -82,6 +86,11 @@ impl HealthReason {
         }
     }
 
+    /// The time that decides which of two problems is the newer one.
+    pub(super) fn counts_from(&self) -> WallTime {
+        self.backfilled_at.unwrap_or(self.run.at)
+    }
+
     /// Whether the problem lies in how the CronJob is set up, and not in one of its runs.
     pub(super) fn is_about_configuration(&self) -> bool {
         self.health == Health::Invalid || self.is_lapse_of_adoption()
@@ -105,6 +114,7 @@ impl HealthReason {
             run: RunKey::scheduled(at),
             job: None,
             began: at,
+            backfilled_at: None,
             is_over: false,
             is_acknowledged: false,
             lapse: None,
@@ -138,6 +148,11 @@ impl Assessment {
     /// All reasons, including the acknowledged ones.
     pub(crate) fn reasons(&self) -> impl Iterator<Item = &HealthReason> {
         self.problem.reasons.iter().chain(&self.behind.reasons)
+    }
+
+    /// The run of a backfill whose failure nothing has repaired.
+    pub(crate) fn failed_backfill(&self) -> Option<&Run> {
+        self.problem.reasons.iter().find(|reason| reason.backfilled_at.is_some())?.job.as_deref()
     }
 
     /// The conditions of the stored incident whose alerts fire, each with its most urgent reason.

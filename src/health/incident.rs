@@ -10,8 +10,8 @@ use chrono::{SubsecRound, TimeDelta};
 use super::results::FLAPS_WITHIN;
 use super::{Assessment, ConditionState, GRACE, HealthReason};
 use crate::model::{
-    Announcement, FailureKind, Health, History, Incident, IncidentCondition, NotificationKind, NotificationRoute,
-    RunKey, Stuck, WallTime, earlier_of,
+    Announcement, Health, History, Incident, IncidentCondition, NotificationKind, NotificationRoute, RunKey, Stuck,
+    WallTime, earlier_of,
 };
 
 /// The shortest time between two notifications to one receiver about an open condition.
@@ -42,13 +42,7 @@ pub(crate) fn advance(
     route: &NotificationRoute,
     now: WallTime,
 ) -> IncidentChange {
-    let mut change = IncidentChange {
-        incident: Incident::NONE,
-        unsent: history.reports.unsent.clone(),
-        look_again_at: None,
-        failures_in_a_row: history.scheduling.consecutive_failures,
-        now: now.trunc_subsecs(0),
-    };
+    let mut change = IncidentChange::new(history, now);
     let mut incident = history.incident().clone();
     change.upgrade(&mut incident, route);
 
@@ -65,12 +59,21 @@ pub(crate) fn advance(
     if let Some(behind) = &mut incident.behind {
         change.announce_problem(behind, assessment.behind.unacknowledged(), route);
     }
-    if let Some(ended) = ended_problem.or(ended_behind) {
-        change.announce_recovery(&mut incident, &ended, assessment, route);
+    if let Some(run) = ended_problem.or(ended_behind) {
+        change.announce_recovery(&mut incident, run, route);
     }
     let unsent = change.unsent.clone();
     change.unsent.retain(|announcement| has_receiver(announcement, route) && !announcement.is_replaced(&unsent, route));
     IncidentChange { incident, ..change }
+}
+
+/// Returns the incident with the failed backfill of `assessment`, if there is one, and notifies no receiver. Use it while
+/// [`advance`] has to wait, because the further runs of the backfill can push the failure out of the history meanwhile.
+pub(crate) fn keep_failed_backfill(history: &History, assessment: &Assessment, now: WallTime) -> Option<Incident> {
+    assessment.failed_backfill()?;
+    let mut incident = history.incident().clone();
+    IncidentChange::new(history, now).update_condition(&mut incident.problem, &assessment.problem, assessment);
+    Some(incident)
 }
 
 fn has_receiver(announcement: &Announcement, route: &NotificationRoute) -> bool {
@@ -121,6 +124,16 @@ impl Incident {
 }
 
 impl IncidentChange {
+    fn new(history: &History, now: WallTime) -> Self {
+        Self {
+            incident: Incident::NONE,
+            unsent: history.reports.unsent.clone(),
+            look_again_at: None,
+            failures_in_a_row: history.scheduling.consecutive_failures,
+            now: now.trunc_subsecs(0),
+        }
+    }
+
     /// Fills in the fields that release 0.3.0 did not store. That release sent each notification to every receiver that
     /// subscribed to its kind.
     fn upgrade(&mut self, incident: &mut Incident, route: &NotificationRoute) {
@@ -138,14 +151,14 @@ impl IncidentChange {
         }
     }
 
-    /// Opens, updates or ends the `stored` condition. Returns a copy of it if this call ended it.
+    /// Opens, updates or ends the `stored` condition. If this call ended it, returns the run that the recovery names.
     fn update_condition(
         &mut self,
         stored: &mut Option<IncidentCondition>,
         state: &ConditionState,
         assessment: &Assessment,
-    ) -> Option<IncidentCondition> {
-        let Some(most_urgent) = state.reasons.first() else { return self.end_condition(stored, assessment) };
+    ) -> Option<RunKey> {
+        let Some(most_urgent) = state.reasons.first() else { return self.end_condition(stored, state, assessment) };
         // A user may apply a calendar or an upstream CronJob a moment after the CronJob that refers to it.
         let is_delayed = most_urgent.health == Health::Invalid && most_urgent.lapse.is_none();
         let since = if is_delayed { self.now + GRACE } else { self.now };
@@ -167,11 +180,16 @@ impl IncidentChange {
 
         let condition = stored.as_mut()?;
         // Of several reasons about the newest run, this takes the most urgent.
-        let newest = state.reasons.iter().rev().max_by_key(|reason| reason.run.at)?;
-        if newest.run.at > condition.run.at || most_urgent.health.kind() != condition.health.kind() {
+        let newest = state.reasons.iter().rev().max_by_key(|reason| reason.counts_from())?;
+        let is_backfill = newest.backfilled_at.is_some();
+        // All failures of one backfill are one problem.
+        let is_new_problem =
+            if is_backfill { newest.run.request != condition.run.request } else { newest.run.at > condition.run.at };
+        if is_new_problem || most_urgent.health.kind() != condition.health.kind() {
             condition.has_unreported_change = true;
         }
-        if newest.run.at >= condition.run.at {
+        // The scheduled time of a backfill does not say how new its problem is.
+        if is_backfill || state.was_about_backfill || newest.run.at >= condition.run.at {
             condition.run = newest.run.clone();
         }
         condition.health = most_urgent.health;
@@ -186,12 +204,14 @@ impl IncidentChange {
         None
     }
 
-    /// Handles a `stored` condition for which there is no current reason. Returns a copy of it if this call ended it.
+    /// Handles a `stored` condition for which there is no current reason. The result is that of
+    /// [`Self::update_condition`].
     fn end_condition(
         &self,
         stored: &mut Option<IncidentCondition>,
+        state: &ConditionState,
         assessment: &Assessment,
-    ) -> Option<IncidentCondition> {
+    ) -> Option<RunKey> {
         let condition = stored.as_mut()?;
         if condition.ended.is_some() {
             return None;
@@ -201,11 +221,13 @@ impl IncidentChange {
             *stored = None;
             return None;
         }
-        if !assessment.shows_end_of(condition) {
+        // A suspension, a wait or a deleted Job only hides the problem.
+        let is_healthy = assessment.health() == Health::Healthy && condition.health != Health::Behind;
+        if state.repair.is_none() && !is_healthy {
             return None;
         }
         condition.ended = Some(self.now);
-        Some(condition.clone())
+        Some(state.repair.as_ref().unwrap_or(&condition.run).clone())
     }
 
     /// If a lapse has been repaired and the condition stays open, tells chat why, without waiting for a reminder.
@@ -344,13 +366,7 @@ impl IncidentChange {
     }
 
     /// Reports the recovery to the receivers that were not also notified of a condition that is still open.
-    fn announce_recovery(
-        &mut self,
-        incident: &mut Incident,
-        ended: &IncidentCondition,
-        assessment: &Assessment,
-        route: &NotificationRoute,
-    ) {
+    fn announce_recovery(&mut self, incident: &mut Incident, run: RunKey, route: &NotificationRoute) {
         let kind = NotificationKind::Recovered;
         let mut recovered_for: Vec<Arc<str>> = Vec::new();
         let mut to = Vec::new();
@@ -360,10 +376,6 @@ impl IncidentChange {
                 to.push(recipient.name.clone());
             }
         }
-        let run = match &assessment.success {
-            Some(success) if success.at >= ended.run.at => success.clone(),
-            _ => ended.run.clone(),
-        };
         // The recovery replaces the run's `succeeded` notification only if no condition is still open.
         let have_all_ended = incident.conditions().all(|condition| condition.ended.is_some());
         let replaces = if have_all_ended { NotificationKind::Succeeded } else { kind };
@@ -428,13 +440,10 @@ fn stuck_run(reason: &HealthReason) -> Stuck {
 
 /// Ignores the message, because its wording changes with each retry of the kubelet.
 fn is_same_problem(stored: &Stuck, current: &Stuck) -> bool {
-    // An obstacle is out of sight between the deletion of its Pod and the next attempt.
-    let is_between_attempts = stored.since == current.since
-        && stored.kind().is_some_and(FailureKind::is_obstacle)
-        && matches!(current.kind(), None | Some(FailureKind::PodDeleted));
     stored.job == current.job
         && stored.is_lapse() == current.is_lapse()
-        && (stored.kind() == current.kind() || is_between_attempts)
+        && stored.kind() == current.kind()
+        && stored.held_container() == current.held_container()
 }
 
 /// Whether the log that `stored` lacks has been read since.
@@ -445,15 +454,6 @@ fn has_late_log(stored: &Stuck, current: &Stuck) -> bool {
 }
 
 impl Assessment {
-    /// Whether a condition without a current reason has really ended. A suspension, a wait or a deleted Job only hides
-    /// it.
-    fn shows_end_of(&self, condition: &IncidentCondition) -> bool {
-        if self.success.as_ref().is_some_and(|success| success.at >= condition.run.at) {
-            return true;
-        }
-        self.health() == Health::Healthy && condition.health != Health::Behind
-    }
-
     /// Whether this assessment would open, end or hide a condition of `incident` because of something that a stale
     /// cache would also show.
     pub(crate) fn may_rest_on_stale_cache(&self, incident: &Incident) -> bool {

@@ -3,13 +3,15 @@
 //!
 //! - It does no I/O and reads no clock.
 //! - It states what is true now. Runs count in the order of their scheduled times, no matter when their results arrive.
+//!   The exception is a failed backfill.
 //! - Only [`advance`] turns an assessment into notifications.
 //!
 //! Begin with [`assess`]. It calls methods of [`Facts`], which are grouped by topic: `stop` (suspensions and pauses),
 //! `starts` (runs that do not start), `progress` (Jobs that do not end), `stranded` (Jobs without a controller),
-//! `results` (failed and missed runs) and `owed` (the annotation `succeed-within`).
+//! `results` (failed and missed runs), `backfills` (their failures) and `owed` (the annotation `succeed-within`).
 
 mod assessment;
+mod backfills;
 mod incident;
 mod owed;
 mod progress;
@@ -29,7 +31,7 @@ use chrono::TimeDelta;
 
 use self::assessment::ConditionState;
 pub(crate) use self::assessment::{Assessment, HealthReason};
-pub(crate) use self::incident::{IncidentChange, advance, subscribers};
+pub(crate) use self::incident::{IncidentChange, advance, keep_failed_backfill, subscribers};
 pub(crate) use self::progress::{Active, Queued, STARTUP};
 pub(crate) use self::queues::{Queues, Stage};
 pub(crate) use self::run::{Run, RunOutcome, RunSource, display_as_serialized};
@@ -98,7 +100,8 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
     let problems = facts.problems(stuck.as_ref(), &stop);
 
     let clock = facts.success_clock(&stop);
-    let behind = facts.behind(clock.as_ref(), problems.first(), &stop, &mut timer);
+    let why_behind = problems.iter().find(|problem| problem.backfilled_at.is_none());
+    let behind = facts.behind(clock.as_ref(), why_behind, &stop, &mut timer);
 
     let problem = facts.condition_state(problems, incident.problem.as_ref(), &stop, &mut timer);
     let behind = facts.condition_state(Vec::from_iter(behind), incident.behind.as_ref(), &stop, &mut timer);
@@ -107,7 +110,6 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
     Assessment {
         shown: facts.shown(worst, delay, &stop),
         decisive_jobs: facts.decisive_jobs(stuck.as_ref(), &behind, &problem),
-        success: facts.successes().next().map(Run::key),
         has_succeeded: facts.has_succeeded(),
         has_unexplained_success: facts.unexplained_success().is_some(),
         suspended_run: facts.suspended_run(),
@@ -192,6 +194,11 @@ impl Facts<'_> {
     /// The failed, missed and stuck runs, most urgent first.
     fn problems(&self, stuck: Option<&HealthReason>, stop: &Stop) -> Vec<HealthReason> {
         let mut problems = self.failures(stop.resumed);
+        if let Some(backfill) = self.failed_backfill() {
+            problems.retain(|other| !other.run.is_same(&backfill.run));
+            let older = problems.iter().position(|other| other.counts_from() <= backfill.counts_from());
+            problems.insert(older.unwrap_or(problems.len()), backfill);
+        }
         let Some(stuck) = stuck else { return problems };
         // A stuck run does not hide the failure of a later one.
         let is_later_failure = |other: &HealthReason| {

@@ -5,6 +5,7 @@
 //! Job from finishing without failing it, such as an image that cannot be pulled.
 
 mod crash_loop;
+mod obstacle;
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use chrono::TimeDelta;
 
 use super::{Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
 use crate::diagnosis::{PodAttempt, PodStage};
-use crate::model::{FailureKind, Health, JobObject, JobState, Stuck, WallTime, later_of};
+use crate::model::{FailureKind, Health, JobObject, JobState, WallTime, later_of};
 
 /// The limit for an obstacle that usually needs a user to act. It is not zero, because many clear within seconds.
 const PERSON_NEEDED_AFTER: TimeDelta = TimeDelta::seconds(45);
@@ -108,22 +109,6 @@ impl Active<'_> {
         self.job.is_some_and(|job| job.state() == Some(JobState::Held) && !job.is_queued())
     }
 
-    /// Whether the Job was `stuck` before a container could start, and none has started since.
-    fn has_yet_to_start(&self, stuck: &Stuck) -> bool {
-        let is_running = self.state() == Some(JobState::Running)
-            || self.pods().any(|pod| pod.stage == PodStage::Started && !pod.is_deleting());
-        let was_starting = match stuck.kind() {
-            // The Job may have been stuck for a Pod that did not end, whose replacement has long been running.
-            None | Some(FailureKind::PodDeleted) => !is_running,
-            Some(kind) => kind.is_obstacle(),
-        };
-        let has_started = |pod: &Arc<PodAttempt>| {
-            let last_sign = pod.newest_start.max(pod.ended);
-            !pod.is_deleting() && pod.stage >= PodStage::Started && (last_sign.is_none() || last_sign >= stuck.since)
-        };
-        was_starting && self.state() != Some(JobState::Held) && !self.pods().any(has_started)
-    }
-
     /// Whether the Job has no Pod, and none has failed.
     fn lacks_pod(&self) -> bool {
         let Some(progress) = self.job.and_then(|job| job.progress.as_deref()) else { return false };
@@ -165,12 +150,30 @@ impl Facts<'_> {
             let Some(limit) = self.passed_limit(active, timer) else { continue };
             let Some(mut reason) = self.about_active(active.run, Health::Blocked, limit.why) else { continue };
             reason.began = limit.began;
+            self.keep_stored_cause(active, &mut reason, timer);
             if !stop.acknowledges(&reason) {
                 return Some(reason);
             }
             acknowledged.get_or_insert(reason);
         }
         acknowledged
+    }
+
+    /// Gives the run in `reason` the stored cause, if that is out of sight but not over. The incident then goes on
+    /// storing it, and so still knows what has to happen before the Job recovers.
+    fn keep_stored_cause(&self, active: &Active<'_>, reason: &mut HealthReason, timer: &mut Timer) {
+        let Some(run) = &mut reason.job else { return };
+        let Some(stored) = run.job.as_deref().and_then(|job| self.history().stuck(job)) else { return };
+        if let Some(crash) = self.hidden_crash_loop(active, stored, timer) {
+            run.cause = Some(crash.clone());
+        } else if let Some(obstacle) = active.hidden_obstacle(stored) {
+            let shows_obstacle = run.cause.as_ref().is_some_and(|cause| cause.kind.is_obstacle());
+            if !shows_obstacle {
+                reason.cause = Some(obstacle.kind.as_str().to_owned());
+                reason.message += &format!(". Nothing shows yet that this earlier obstacle is gone: {obstacle}");
+            }
+            run.cause = Some(obstacle.clone());
+        }
     }
 
     fn passed_limit(&self, active: &Active<'_>, timer: &mut Timer) -> Option<Limit> {

@@ -20,7 +20,7 @@ const ROUNDING: TimeDelta = TimeDelta::seconds(5);
 /// With a shorter `ttlSecondsAfterFinished`, a Job may be gone before a busy controller has seen it succeed.
 const SHORTEST_RELIABLE_TTL_S: u32 = 600;
 
-fn describe(run: &Run) -> &str {
+pub(super) fn describe(run: &Run) -> &str {
     run.message.as_deref().unwrap_or("The last Job failed")
 }
 
@@ -248,14 +248,16 @@ impl Facts<'_> {
             reason.is_acknowledged = stop.acknowledges(reason);
         }
         reasons.sort_by_key(|reason| reason.is_acknowledged);
-        ConditionState { reasons, needs }
+        let was_about_backfill = stored.is_some_and(|stored| self.is_backfill(&stored.run));
+        let repair = stored.and_then(|stored| self.repair_of(stored)).map(Run::key);
+        ConditionState { reasons, needs, was_about_backfill, repair }
     }
 
     /// The new value of [`IncidentCondition::needs`]. `current` is the most urgent reason for the `stored` condition.
     fn successes_needed(&self, stored: &IncidentCondition, current: Option<&HealthReason>) -> u8 {
         let Some(ended) = stored.ended else { return stored.needs };
         let Some(current) = current else { return 0 };
-        if self.now - ended >= FLAPS_WITHIN || current.is_about_configuration() {
+        if self.now - ended >= FLAPS_WITHIN || current.is_about_configuration() || current.backfilled_at.is_some() {
             return 0;
         }
         // If the same run is stuck again, that is not flapping, but the run has to succeed to end the condition.
@@ -321,7 +323,9 @@ impl Facts<'_> {
             return None;
         }
         if stored.needs < FLAPPING_NEEDS {
-            return Some("A run was stuck more than once, and has not succeeded yet".to_owned());
+            // The repair of a backfill is not in the streak if a later time has failed before.
+            let is_repaired = self.repair_of(stored).is_some() && self.is_backfill(&stored.run);
+            return (!is_repaired).then(|| "A run was stuck more than once, and has not succeeded yet".to_owned());
         }
         let count = streak.len();
         let needs = stored.needs;

@@ -163,6 +163,12 @@ impl Run {
         Some(self.created() + TimeDelta::seconds(self.duration_seconds?.into()))
     }
 
+    /// Whether this is a success for the scheduled time `at` that did not precede a Job which was `created` then.
+    pub(crate) fn has_done_since(&self, at: WallTime, created: WallTime) -> bool {
+        let is_since = self.created() >= created || self.ended() > Some(created);
+        self.outcome == RunOutcome::Succeeded && self.scheduled_time == at && is_since
+    }
+
     /// The kind of its cause, if that gives more information than the Job's own status.
     pub(crate) fn cause_kind(&self) -> Option<&'static str> {
         self.cause.as_ref().filter(|cause| cause.is_specific()).map(|cause| cause.kind.as_str())

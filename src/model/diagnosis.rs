@@ -199,6 +199,17 @@ impl Diagnosis {
             || self.detail == Some(CauseDetail::PostStartHook)
     }
 
+    /// The container that this obstacle keeps from starting, unless it holds the whole Pod.
+    pub(crate) fn held_container(&self) -> Option<&str> {
+        if self.kind.prevents_start() { self.container.as_deref() } else { None }
+    }
+
+    /// Whether only a sidecar kept the Job from succeeding, as far as is known. Such a cause has a `message` only if the
+    /// main container has failed.
+    pub(crate) fn may_have_done_work(&self) -> bool {
+        self.kind == FailureKind::Sidecar && self.message.is_none()
+    }
+
     /// Whether the Job only waits in a Volcano queue, which may take any length of time.
     pub(crate) fn is_queued(&self) -> bool {
         self.detail == Some(CauseDetail::NotAdmitted)

@@ -73,7 +73,7 @@ pub(crate) struct IncidentCondition {
     /// When it ended. It is kept for a while afterwards, to detect flapping.
     pub(crate) ended: Option<WallTime>,
     pub(crate) health: Health,
-    /// The newest run that it has been about.
+    /// The newest run that it has been about. A failed backfill is as new as its Job.
     pub(crate) run: RunKey,
     /// Every kind of problem that it has had.
     pub(crate) kinds: Kinds,
@@ -123,6 +123,11 @@ pub(crate) struct SuccessClock {
 impl Stuck {
     pub(crate) fn kind(&self) -> Option<FailureKind> {
         self.cause.as_ref().map(|cause| cause.kind)
+    }
+
+    /// See [`Diagnosis::held_container`].
+    pub(crate) fn held_container(&self) -> Option<&str> {
+        self.cause.as_ref()?.held_container()
     }
 
     /// Whether it stands for a lapse of the adoption.

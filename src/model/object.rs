@@ -54,6 +54,8 @@ pub(crate) struct JobProgress {
     /// Whether its failed Pods are replaced, and its containers restarted, up to a limit that fails the Job. A Volcano
     /// Job does neither without a policy, and its containers restart for ever.
     pub(crate) has_backoff_limit: bool,
+    /// Whether a Volcano Job has been `Running`, or was restarted. A restart deletes its Pods and resets their counts.
+    pub(crate) has_run: bool,
     /// The reason and the message of the condition behind `state`.
     pub(crate) condition: Option<(Box<str>, Box<str>)>,
     /// When that condition began.

@@ -4,7 +4,7 @@
 use chrono::TimeDelta;
 
 use super::Monitor;
-use crate::health::{Assessment, IncidentChange, advance};
+use crate::health::{Assessment, IncidentChange, advance, keep_failed_backfill};
 use crate::model::{Announcement, Incident, NotificationRoute, Role, WallTime};
 use crate::reconcile::HistoryHandle;
 
@@ -49,6 +49,15 @@ pub(super) fn update_clocks(handle: &mut HistoryHandle<'_, '_>, assessment: &Ass
     }
     if handle.history().reports.success_clock.as_deref() != assessment.success_clock.as_ref() {
         handle.reports_lazily().success_clock = assessment.success_clock.map(Box::new);
+    }
+}
+
+/// Stores a failed backfill in the incident, while the rest of the incident waits. See [`keep_failed_backfill`].
+pub(super) fn store_failed_backfill(handle: &mut HistoryHandle<'_, '_>, assessment: &Assessment, now: WallTime) {
+    if let Some(incident) = keep_failed_backfill(handle.history(), assessment, now)
+        && incident != *handle.history().incident()
+    {
+        handle.reports_lazily().incident = Some(Box::new(incident));
     }
 }
 

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::{CronJobObject, stable_hash};
-use crate::model::{FinishedRun, History, RunRequestProgress, WallTime, job_name, unix_minutes};
+use crate::model::{FinishedRun, History, RunKey, RunRequestProgress, WallTime, job_name, unix_minutes};
 
 /// The length limit of a Job name, and of the host names and Pod names that are derived from it.
 const MAX_NAME_LEN: usize = 63;
@@ -58,6 +58,13 @@ impl RunId {
     pub(crate) fn minute_in(cronjob: &CronJobObject, job: &str) -> Option<WallTime> {
         let minutes: u32 = job.strip_prefix(&*cronjob.key.name)?.strip_prefix('-')?.parse().ok()?;
         WallTime::from_timestamp(i64::from(minutes) * 60, 0)
+    }
+
+    /// Whether the run with this `key` is part of a backfill. The name of its Job shows that even after the history has
+    /// dropped the request.
+    pub(crate) fn is_backfill(cronjob: &CronJobObject, key: &RunKey) -> bool {
+        let (Some(id), Some(job)) = (&key.request, &key.job) else { return false };
+        Self::Backfill(id.clone(), key.at).names(cronjob).iter().any(|name| **name == **job)
     }
 
     /// The id of the request. A scheduled run has none.

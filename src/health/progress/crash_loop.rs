@@ -6,7 +6,7 @@ use crate::diagnosis::{CrashLoop, PodAttempt};
 use crate::health::{Facts, Run, Timer};
 use crate::model::{Diagnosis, JobState, Stuck, WallTime};
 
-const WHY: &str = "A container keeps crashing, and nothing limits its restarts";
+const WHY: &str = "A container keeps crashing";
 
 impl Facts<'_> {
     /// Whether the Job of the active `run` is in a crash loop.
@@ -29,6 +29,18 @@ impl Facts<'_> {
         // Further crashes are no new problem, so they do not undo an acknowledgement.
         let began = stored.and_then(|stored| stored.since).or(last_crash).unwrap_or(active.run.created());
         Some(Limit { began, end: began.min(self.now), why: Some(WHY.to_owned()) })
+    }
+
+    /// The crash that `stored` has, if the Job of `active` is still in that loop but its run shows something else.
+    pub(super) fn hidden_crash_loop<'s>(
+        &self,
+        active: &Active<'_>,
+        stored: &'s Stuck,
+        timer: &mut Timer,
+    ) -> Option<&'s Diagnosis> {
+        let crash = stored.cause.as_deref().filter(|cause| is_crash_loop(cause))?;
+        let is_shown = active.run.cause.as_ref().is_some_and(is_crash_loop);
+        (!is_shown && self.crash_loop_limit(active, timer).is_some()).then_some(crash)
     }
 
     /// When a container that is in a crash loop last failed.
@@ -56,7 +68,7 @@ impl Facts<'_> {
 
     /// Whether a container that has been running since then, if at all, is out of its crash loop.
     fn has_run_long_enough(&self, running_since: Option<WallTime>, timer: &mut Timer) -> bool {
-        // A restart causes no reconcile. So for a waiting container, the timer is set to the earliest possible end.
+        // A restart may cause no reconcile. So for a waiting container, the timer is set to the earliest possible end.
         let end = running_since.unwrap_or(self.now).checked_add_signed(CrashLoop::ENDS_AFTER);
         end.is_some_and(|end| timer.has_passed(end))
     }

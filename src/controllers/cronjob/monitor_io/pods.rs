@@ -175,12 +175,14 @@ impl Pods {
         }
         let kind =
             |pod: &PodAttempt| Some((pod.kind(), pod.failed_at(), pod.is_lingering())).filter(|_| pod.has_problem());
-        // A Pod that starts late may end an incident.
+        // A Pod that starts late may end an incident, and so may a container that an obstacle has held.
         let is_late = || new.created.is_some_and(|created| clock.wall() - created > STARTS_WITHIN);
         let is_ungated = old.as_ref().is_some_and(|old| old.stage == PodStage::Queued && new.stage != old.stage);
         let has_started = || {
             old.as_ref().is_some_and(|old| {
-                old.stage != new.stage && (old.stage == PodStage::Starting && is_late() || self.may_hold_up(&new.job))
+                let is_late_start = old.stage == PodStage::Starting && new.stage != old.stage && is_late();
+                let has_advanced = old.stage != new.stage || old.last_starts != new.last_starts;
+                is_late_start || has_advanced && self.may_hold_up(&new.job)
             })
         };
         let was_terminating = old.as_ref().is_some_and(|old| old.grace_end.is_some());

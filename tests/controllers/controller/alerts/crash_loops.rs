@@ -5,19 +5,19 @@ use super::*;
 use crate::controller::causes::{create_pod_with_policy, set_pod};
 
 const VOLCANO: Api = APIS[1];
-const POD: &str = "/api/v1/namespaces/default/pods/p";
+pub(super) const POD: &str = "/api/v1/namespaces/default/pods/p";
 
-fn running(since: &str) -> Value {
+pub(super) fn running(since: &str) -> Value {
     json!({"running": {"startedAt": today(since)}})
 }
 
-fn failed(from: &str, to: &str) -> Value {
+pub(super) fn failed(from: &str, to: &str) -> Value {
     json!({"terminated": {"exitCode": 1, "reason": "Error", "startedAt": today(from), "finishedAt": today(to)}})
 }
 
 impl Scene {
     /// The Job of 08:00 is running, and its container has written `LOG`.
-    async fn with_running_container(mode: Mode, api: Api) -> Self {
+    pub(super) async fn with_running_container(mode: Mode, api: Api) -> Self {
         let mut scene = Self::without_jobs(mode, api, api.cronjob(DAILY, "1h", json!({}))).await;
         scene.world.run_options.read_logs = true;
         scene.restart(config(&TYPES)).await;
@@ -32,7 +32,7 @@ impl Scene {
     }
 
     /// The container is in `CrashLoopBackOff` after six restarts, and that has been announced.
-    async fn in_crash_loop(mode: Mode) -> Self {
+    pub(super) async fn in_crash_loop(mode: Mode) -> Self {
         let scene = Self::with_running_container(mode, VOLCANO).await;
         scene.back_off(5, "08:02:40", "08:02:41").await;
         scene.expect("08:05:00", "Healthy").await;
@@ -48,7 +48,7 @@ impl Scene {
         self.world.sandbox.set_log("default", "p", "main", LOG);
     }
 
-    async fn set_container(&self, time: &str, restarts: u32, state: Value, last_state: Value) {
+    pub(super) async fn set_container(&self, time: &str, restarts: u32, state: Value, last_state: Value) {
         self.until(time).await;
         let container = json!({"name": "main", "image": "report:v9", "imageID": "", "ready": false,
             "restartCount": restarts, "state": state, "lastState": last_state});

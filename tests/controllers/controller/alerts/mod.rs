@@ -1,5 +1,6 @@
 //! What the four kinds of receivers, `list` and the metrics say about one CronJob, adopted and observed.
 
+mod backfills;
 mod behind;
 mod causes;
 mod classics;
@@ -14,6 +15,7 @@ mod first_lists;
 mod floods;
 mod harmless;
 mod held;
+mod hidden_obstacles;
 mod identity;
 mod intent;
 mod lapse_messages;

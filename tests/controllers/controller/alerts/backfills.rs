@@ -1,0 +1,251 @@
+//! A failed backfill is reported, although later times have succeeded. The CronJob runs daily at 08:00, and the
+//! backfills are for days in February. The test plays the Job controller.
+
+use super::logs::{exited, on_log_reads};
+use super::*;
+use crate::controller::causes::{create_pod, no_image, set_pod};
+
+const ALL_DAYS: &str = "2026-02-01..2026-02-25";
+const BAD_DAY: &str = "2026-02-03T08:00:00Z";
+
+/// What becomes of a Job that has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Jobs {
+    Kept,
+    /// It is deleted ten seconds later.
+    Expire,
+}
+
+impl Scene {
+    /// The run of 08:00 has ended with this `condition`, and it is 08:01.
+    async fn after_run(cronjob: Value, condition: &str) -> Self {
+        let scene = Self::without_jobs(Mode::Adopted, BATCH, cronjob).await;
+        scene.until("08:00:05").await;
+        scene.end_jobs(Jobs::Kept, |_| condition == "Failed").await;
+        scene.until("08:01:00").await;
+        scene
+    }
+
+    async fn after_success() -> Self {
+        Self::after_run(daily(json!({})), "Complete").await
+    }
+
+    async fn request(&self, id: &str, value: &str) {
+        self.api.annotate(&self.world, json!({format!("cronjob-controller.dev/run.{id}"): value})).await;
+    }
+
+    /// The name and the scheduled time of each unfinished Job, by that time.
+    async fn unfinished_jobs(&self) -> Vec<(String, String)> {
+        let mut jobs = Vec::new();
+        for job in self.world.list(self.api.jobs()).await {
+            if job["status"]["conditions"].is_null() {
+                let time = &job["metadata"]["annotations"]["cronjob-controller.dev/scheduled-time"];
+                jobs.push((job["metadata"]["name"].as_str().unwrap().into(), time.as_str().unwrap_or_default().into()));
+            }
+        }
+        jobs.sort_by(|(_, one): &(String, String), (_, other)| one.cmp(other));
+        jobs
+    }
+
+    /// Ends the Jobs one by one until none is left. Those whose time `is_bad` fail.
+    async fn end_jobs(&self, jobs: Jobs, is_bad: impl Fn(&str) -> bool) {
+        while let Some((name, time)) = self.unfinished_jobs().await.into_iter().next() {
+            self.world.finish("default", &name, if is_bad(&time) { "Failed" } else { "Complete" }).await;
+            self.world.pass(Duration::from_secs(10)).await;
+            if jobs == Jobs::Expire {
+                let path = format!("/apis/batch/v1/namespaces/default/jobs/{name}");
+                // A history limit may have deleted it already.
+                _ = self.world.request(Method::DELETE, &path, &json!({"propagationPolicy": "Background"})).await;
+            }
+        }
+    }
+
+    async fn backfill(&self, id: &str, range: &str, jobs: Jobs, is_bad: impl Fn(&str) -> bool) {
+        self.request(id, range).await;
+        self.end_jobs(jobs, is_bad).await;
+    }
+
+    /// The scheduled time and the request of the run that the last `recovered` names.
+    fn recovered_by(&self) -> (String, Value) {
+        let events = self.bodies("cloudevents");
+        let data = &events.iter().rfind(|event| event["data"]["kind"] == "recovered").unwrap()["data"];
+        (data["scheduledTime"].as_str().unwrap().to_owned(), data["request"].clone())
+    }
+
+    fn lists_failure(&self) -> bool {
+        self.api.history(&self.world)["runs"].as_array().unwrap().iter().any(|run| run["result"] == "failed")
+    }
+}
+
+fn daily(spec: Value) -> Value {
+    BATCH.cronjob(DAILY, "1h", spec)
+}
+
+fn day(day: u32) -> String {
+    format!("2026-02-{day:02}..2026-02-{day:02}")
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_success_for_its_own_time_or_a_later_run_repairs_a_failed_backfill() {
+    for repair in [day(3), "now".to_owned()] {
+        let scene = Scene::after_success().await;
+        scene.backfill("first", &day(3), Jobs::Kept, |_| true).await;
+        scene.expect("08:05:00", "Failing").await;
+        let message = scene.listed().await["message"].to_string();
+        assert!(message.contains(&format!("backfill of {BAD_DAY}")), "{message}");
+        scene.backfill("other", &day(4), Jobs::Kept, |_| false).await;
+        scene.expect("08:10:00", "Failing").await;
+
+        scene.backfill("repair", &repair, Jobs::Kept, |_| false).await;
+        scene.expect("08:15:00", "Healthy").await;
+        assert_eq!(scene.chat(), ["failed", "recovered"]);
+        assert_eq!(scene.recovered_by().1, "repair");
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_bad_day_of_25_stays_open_after_it_has_left_the_history_until_the_next_run_succeeds() {
+    let mut scene = Scene::after_run(BATCH.cronjob("0,30 8 * * *", "1h", json!({})), "Complete").await;
+    scene.backfill("month", ALL_DAYS, Jobs::Kept, |time| time == BAD_DAY).await;
+    assert!(!scene.lists_failure());
+    scene.expect("08:15:00", "Failing").await;
+    scene.restart(config(&TYPES)).await;
+    scene.expect("08:30:05", "Failing").await;
+    scene.end_jobs(Jobs::Kept, |_| false).await;
+    scene.expect("10:00:00", "Healthy").await;
+    assert_eq!(scene.chat(), ["failed", "recovered"]);
+    assert_eq!(scene.recovered_by(), (today("08:30:00"), Value::Null));
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bad_day_of_which_no_record_is_left_stays_open_until_that_day_succeeds() {
+    // `lastFailure` keeps the newer failure, and the Job expires.
+    let scene = Scene::after_run(daily(json!({})), "Failed").await;
+    scene.backfill("retry", "now", Jobs::Expire, |_| false).await;
+    scene.expect("08:05:00", "Healthy").await;
+    scene.backfill("month", ALL_DAYS, Jobs::Expire, |time| time == BAD_DAY).await;
+    scene.expect("10:00:00", "Failing").await;
+    scene.backfill("other", &day(4), Jobs::Expire, |_| false).await;
+    scene.expect("10:05:00", "Failing").await;
+    assert_eq!(scene.chat(), ["failed", "recovered", "failed"]);
+
+    scene.backfill("repair", &day(3), Jobs::Expire, |_| false).await;
+    scene.expect("10:10:00", "Healthy").await;
+    assert_eq!(scene.chat(), ["failed", "recovered", "failed", "recovered"]);
+    assert_eq!(scene.recovered_by(), (BAD_DAY.to_owned(), json!("repair")));
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_range_that_is_repeated_whole_after_the_fix_is_announced_once_and_recovers_once() {
+    for jobs in [Jobs::Kept, Jobs::Expire] {
+        for are_all_bad in [false, true] {
+            let scene = Scene::after_success().await;
+            scene.backfill("month", ALL_DAYS, jobs, |time| are_all_bad || time == BAD_DAY).await;
+            scene.expect("10:00:00", "Failing").await;
+            assert_eq!(scene.chat(), ["failed"], "{jobs:?} {are_all_bad}");
+            scene.backfill("again", ALL_DAYS, jobs, |_| false).await;
+            scene.expect("12:00:00", "Healthy").await;
+            assert_eq!(scene.chat(), ["failed", "recovered"], "{jobs:?} {are_all_bad}");
+            let last_bad_day = if are_all_bad { "2026-02-25T08:00:00Z" } else { BAD_DAY };
+            assert_eq!(scene.recovered_by(), (last_bad_day.to_owned(), json!("again")));
+            scene.end().await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_that_repairs_the_scheduled_failure_does_not_recover_while_it_has_a_bad_day() {
+    for jobs in [Jobs::Kept, Jobs::Expire] {
+        let scene = Scene::after_run(daily(json!({})), "Failed").await;
+        scene.backfill("month", &format!("2026-02-01..{}", today("08:00:00")), jobs, |time| time == BAD_DAY).await;
+        scene.expect("08:30:00", "Failing").await;
+        assert_eq!(scene.chat(), ["failed"]);
+        scene.backfill("repair", &day(3), jobs, |_| false).await;
+        scene.expect("08:35:00", "Healthy").await;
+        assert_eq!(scene.chat(), ["failed", "recovered"]);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_repair_of_a_backfill_does_not_repair_a_newer_failure() {
+    let scene = Scene::after_run(daily(json!({})), "Failed").await;
+    scene.backfill("first", &day(3), Jobs::Kept, |_| true).await;
+    scene.backfill("repair", &day(3), Jobs::Kept, |_| false).await;
+    scene.expect("08:10:00", "Failing").await;
+    assert_eq!(scene.chat(), ["failed"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stuck_backfill_that_fails_has_not_recovered() {
+    let scene = Scene::after_run(daily(json!({"successfulJobsHistoryLimit": 0})), "Complete").await;
+    scene.request("first", &day(3)).await;
+    create_pod(&scene.world, BATCH, "Pending", no_image()).await;
+    scene.set_job_status(json!({"startTime": today("08:01:01"), "active": 1})).await;
+    scene.expect("08:03:00", "Blocked").await;
+    scene.fail_newest_job().await;
+    scene.expect("08:10:00", "Failing").await;
+    assert_eq!(scene.chat(), ["is stuck"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bad_day_that_leaves_the_history_while_its_log_is_read_is_still_announced() {
+    let mut scene = Scene::after_run(daily(json!({"successfulJobsHistoryLimit": 0})), "Complete").await;
+    scene.world.run_options.read_logs = true;
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:02:00").await;
+    scene.world.sandbox.faults().install(on_log_reads(Fault::refuse(500, None)));
+    scene.request("first", &day(3)).await;
+    create_pod(&scene.world, BATCH, "Running", json!({"running": {"startedAt": today("08:02:01")}})).await;
+    let (bad_job, _) = scene.unfinished_jobs().await.remove(0);
+    scene.request("rest", "2026-02-04..2026-02-25").await;
+
+    set_pod(&scene.world, "Failed", exited(1, "08:02:03")).await;
+    scene.world.finish("default", &bad_job, "Failed").await;
+    while let Some((name, _)) = scene.unfinished_jobs().await.into_iter().next() {
+        scene.world.pass(Duration::from_millis(100)).await;
+        scene.world.finish("default", &name, "Complete").await;
+    }
+    assert!(!scene.lists_failure() && scene.chat().is_empty());
+    scene.expect("08:10:00", "Failing").await;
+    assert_eq!(scene.chat(), ["failed"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_backfill_neither_pauses_nor_is_behind_nor_affects_a_dependent() {
+    let upstream = annotated(annotated(daily(json!({})), "pause-after-failures", "1"), "succeed-within", "10m");
+    let scene = Scene::after_run(upstream, "Complete").await;
+    let mut dependent = annotated(BATCH.cronjob("20 8 * * *", "1h", json!({})), "after", "c");
+    dependent["metadata"]["name"] = "dependent".into();
+    scene.world.create(&dependent).await;
+    scene.backfill("again", &format!("2026-02-26..{}", today("08:00:00")), Jobs::Kept, |_| true).await;
+
+    scene.until("08:20:05").await;
+    assert_eq!(scene.world.job_names(BATCH.jobs(), "dependent").await.len(), 1);
+    scene.end_jobs(Jobs::Kept, |_| false).await;
+    scene.until("08:40:00").await;
+    assert_eq!(scene.listed().await["health"], "Failing");
+    assert_eq!(scene.alerts().len(), 1, "{:?}", scene.firing());
+    assert!(!json!(scene.bodies("slack")).to_string().contains("dependent"));
+    assert_eq!(scene.api.history(&scene.world).get("paused"), None);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bad_day_of_a_suspended_cronjob_is_reported_until_it_is_suspended_again() {
+    let scene = Scene::after_success().await;
+    scene.suspend("08:01:00", true).await;
+    scene.backfill("month", ALL_DAYS, Jobs::Expire, |time| time == BAD_DAY).await;
+    scene.expect("08:10:00", "Failing").await;
+    scene.suspend("08:10:00", false).await;
+    scene.suspend("08:11:00", true).await;
+    scene.expect("08:20:00", "Suspended").await;
+    assert_eq!(scene.chat(), ["failed"]);
+    scene.end().await;
+}
