@@ -7,6 +7,7 @@ use super::analysis::Analysis;
 use super::{AsOf, Controller, CronJobSnapshot, Evidence, Explanation, Health, Run, RunOutcome, RunSource, text};
 use crate::health::GRACE;
 use crate::model::{Adoption, Reason, StoredHistory, WallTime, earlier_of, later_of};
+use crate::plan::RunId;
 use crate::reconcile::unrecorded::unlisted_job_warning;
 
 impl CronJobSnapshot {
@@ -24,7 +25,10 @@ impl CronJobSnapshot {
         evidence: &Evidence,
     ) -> Explanation {
         let analysis = Analysis::new(self, as_of, evidence);
-        let runs = analysis.runs();
+        let mut runs = analysis.runs();
+        let failed_backfill = analysis.assess().failed_backfill().cloned();
+        // Only the incident may still know that run.
+        runs.extend(failed_backfill.clone().filter(|failed| !analysis.recorded.contains(failed)));
         let mut notes = Vec::new();
         let mut last_problem = None;
         let mut chosen;
@@ -36,7 +40,7 @@ impl CronJobSnapshot {
             }
         } else {
             chosen = runs.iter().find(|run| run.request.is_none()).or(runs.first()).cloned();
-            let newest_problem = runs.iter().find(|run| run.is_problem());
+            let newest_problem = failed_backfill.as_ref().or_else(|| runs.iter().find(|run| run.is_problem()));
             if newest_problem != chosen.as_ref() {
                 last_problem = newest_problem.cloned();
             }
@@ -59,7 +63,7 @@ impl CronJobSnapshot {
             links: Vec::new(),
             notes,
         };
-        explanation.is_about_last_problem = last_failure_matters_more(&explanation);
+        explanation.is_about_last_problem = last_failure_matters_more(&explanation, failed_backfill.is_some());
         explanation.active = analysis.other_active_run(explanation.advised_run(), period.is_none());
         explanation.advice = analysis.advice(explanation.cron_job.health, explanation.advised_run());
         explanation
@@ -157,12 +161,15 @@ impl CronJobSnapshot {
 }
 
 /// Whether the advice should be about the last failure, because the explained run is still running without a problem or
-/// was skipped on purpose.
-fn last_failure_matters_more(explanation: &Explanation) -> bool {
+/// was skipped on purpose. If that failure `is_failed_backfill`, even a success of the explained run has not repaired it.
+fn last_failure_matters_more(explanation: &Explanation, is_failed_backfill: bool) -> bool {
     let has_failed = |run: Option<&Run>| run.is_some_and(|run| run.outcome.is_failure());
     let Some(run) = &explanation.run else { return false };
     if !has_failed(explanation.last_problem.as_ref()) {
         return false;
+    }
+    if run.outcome == RunOutcome::Succeeded {
+        return is_failed_backfill;
     }
     if run.outcome == RunOutcome::Running {
         return run.cause.is_none() && explanation.cron_job.health == Health::Failing;
@@ -198,10 +205,19 @@ impl Analysis<'_> {
             (!is_exact_match, run.request.is_some(), !run.is_problem())
         };
         if let Some(listed) = runs.iter().filter_map(|run| self.part_within(run, from, to)).min_by_key(rank) {
-            return Some(listed);
+            return Some(self.newest_of_time(runs, listed));
         }
         let pending_runs = self.pending_runs.as_ref().ok()?;
         Some(self.infer(pending_runs, self.scheduled_in(from, to)?))
+    }
+
+    /// The last backfill of the time of `run`, or `run` itself if none is newer.
+    fn newest_of_time(&self, runs: &[Run], run: Run) -> Run {
+        let of_time = runs.iter().filter(|other| other.scheduled_time == run.scheduled_time && run.through.is_none());
+        let backfills = of_time.filter(|other| RunId::is_backfill(&self.cronjob, &other.key()));
+        // A backfill without a record is still active, or is the failure that the incident is about.
+        let age = |run: &&Run| (run.request.is_some() && run.source == RunSource::Inferred, run.created());
+        std::iter::once(&run).chain(backfills).max_by_key(age).unwrap_or(&run).clone()
     }
 
     /// Returns `run` if it lies in the period. For a range of runs, returns the last of them that does.

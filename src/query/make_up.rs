@@ -10,9 +10,9 @@ use chrono::SecondsFormat;
 use super::advice::{advise, suggest};
 use super::analysis::Analysis;
 use super::steps::Steps;
-use super::{Advice, Controller, Run, RunOutcome, text};
-use crate::model::{Policy, WallTime};
-use crate::plan::RunId;
+use super::{Advice, Controller, Run, RunOutcome, RunSource, text};
+use crate::model::{Diagnosis, Policy, WallTime};
+use crate::plan::{Budget, MissedRuns, RunId, UserTime};
 
 /// What a run was meant to do. Runs with equal work are made up for once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,6 +21,8 @@ enum Work {
     Scheduled,
     /// That of each scheduled time in a missed range.
     Range(WallTime, WallTime),
+    /// That of one scheduled time, under `missed-runs: all`.
+    Time(WallTime),
     /// That of one scheduled time, with the variables of a backfill.
     Backfill(WallTime),
     /// That of the manual run with this Job, whose variables are not recorded.
@@ -32,6 +34,10 @@ enum Work {
 pub(super) enum MakeUp<'a> {
     /// This run has done it, or is doing it.
     DoneBy(&'a Run),
+    /// This run would do it, but its Job keeps a template that does not work.
+    UpTo(&'a Run),
+    /// The run may have done its work, although it has not succeeded.
+    MayBeDone,
     /// The open request with this id will start a run for it.
     Requested(&'a str),
     /// The run of this scheduled time starts by itself.
@@ -39,8 +45,10 @@ pub(super) enum MakeUp<'a> {
     /// No run can be requested until this has ended.
     NotYet(Rival<'a>),
     Trigger,
-    BackfillRange(WallTime, WallTime),
-    BackfillTime(WallTime),
+    /// A backfill from the first time to the second, for scheduled runs.
+    Backfill(WallTime, WallTime),
+    /// The same with the variables of an earlier backfill.
+    RepeatBackfill(WallTime, WallTime),
     RepeatCommand,
 }
 
@@ -70,24 +78,65 @@ impl Analysis<'_> {
         runs.sort_by_cached_key(|run| (self.work_of(run), Reverse((run.scheduled_time, run.created()))));
         let mut seen = BTreeSet::new();
         runs.retain(|run| seen.insert(self.work_of(run)));
-        runs.into_iter().map(|run| self.describe_make_up(run, &self.make_up(run, steps))).collect()
+        runs.retain(|run| !matches!(self.work_of(run), Work::Time(at) if seen.contains(&Work::Backfill(at))));
+
+        let mut make_ups: Vec<(&Run, MakeUp<'_>)> = Vec::new();
+        for run in runs {
+            let make_up = self.make_up(run, steps);
+            let is_joined = match make_ups.last_mut() {
+                Some((first, range)) => first.request == run.request && self.extend_backfill(range, &make_up),
+                None => false,
+            };
+            if !is_joined {
+                make_ups.push((run, make_up));
+            }
+        }
+        make_ups.iter().map(|(run, make_up)| self.describe_make_up(run, make_up)).collect()
+    }
+
+    /// Adds the times of `next` to `range`, if both are backfills and no time lies between them. A CronJob takes only
+    /// ten requests at once.
+    fn extend_backfill(&self, range: &mut MakeUp<'_>, next: &MakeUp<'_>) -> bool {
+        let (end, next_from, next_to) = match (range, next) {
+            (MakeUp::Backfill(_, end), MakeUp::Backfill(from, to))
+            | (MakeUp::RepeatBackfill(_, end), MakeUp::RepeatBackfill(from, to)) => (end, *from, *to),
+            _ => return false,
+        };
+        let is_adjacent = self.backfills_exactly(&[*end, next_from]);
+        if is_adjacent {
+            *end = next_to;
+        }
+        is_adjacent
+    }
+
+    /// Whether a backfill from the first of `times` to the last would run all of them, and no other time.
+    fn backfills_exactly(&self, times: &[WallTime]) -> bool {
+        let (Ok(pending_runs), Some(from), Some(to)) = (&self.pending_runs, times.first(), times.last()) else {
+            return false;
+        };
+        let range = (UserTime::Exact(*from), UserTime::Exact(*to));
+        pending_runs.backfill_times(range, None, &mut Budget::full()).is_ok_and(|found| found == times)
     }
 
     /// How the work of `run` gets done once the user has taken the `steps`.
     pub(super) fn make_up(&self, run: &Run, steps: &Steps<'_>) -> MakeUp<'_> {
         let work = self.work_of(run);
+        let may_be_done = run.cause.as_ref().is_some_and(Diagnosis::may_have_done_work);
         if matches!(work, Work::Manual(_)) {
-            return MakeUp::RepeatCommand;
+            return if may_be_done { MakeUp::MayBeDone } else { MakeUp::RepeatCommand };
         }
-        if let Some(other) = self.recorded.iter().find(|other| self.does_work_of(other, run, &work, steps)) {
-            return MakeUp::DoneBy(other);
+        let others = self.recorded.iter().filter(|other| self.does_work_of(other, run, &work, steps));
+        if let Some(other) = others.min_by_key(|other| steps.needs_new_template(other)) {
+            return if steps.needs_new_template(other) { MakeUp::UpTo(other) } else { MakeUp::DoneBy(other) };
         }
         if let Some(id) = self.request_for(run.last_time()) {
             return MakeUp::Requested(id);
         }
         match work {
-            Work::Range(from, to) => MakeUp::BackfillRange(from, to),
-            Work::Backfill(at) => MakeUp::BackfillTime(at),
+            _ if may_be_done => MakeUp::MayBeDone,
+            Work::Range(from, to) => MakeUp::Backfill(from, to),
+            Work::Time(at) => MakeUp::Backfill(at, at),
+            Work::Backfill(at) => MakeUp::RepeatBackfill(at, at),
             Work::Scheduled | Work::Manual(_) => self.make_up_scheduled(run, steps),
         }
     }
@@ -121,21 +170,34 @@ impl Analysis<'_> {
     }
 
     fn work_of(&self, run: &Run) -> Work {
-        let Some(id) = &run.request else {
-            // Only our controller can backfill.
-            return match run.through {
-                Some(last) if self.snapshot.cronjob.controller == Controller::Ours => {
-                    Work::Range(run.scheduled_time, last)
-                }
-                _ => Work::Scheduled,
-            };
-        };
-        let names = RunId::Backfill(id.clone(), run.scheduled_time).names(&self.cronjob);
-        if names.iter().any(|name| Some(name.as_str()) == run.job.as_deref()) {
-            Work::Backfill(run.scheduled_time)
-        } else {
-            Work::Manual(run.job.clone())
+        if self.is_manual(run) {
+            return Work::Manual(run.job.clone());
         }
+        if run.request.is_some() {
+            return Work::Backfill(run.scheduled_time);
+        }
+        // Only our controller can backfill.
+        if self.snapshot.cronjob.controller != Controller::Ours {
+            return Work::Scheduled;
+        }
+        if let Some(last) = run.through {
+            return Work::Range(run.scheduled_time, last);
+        }
+        // A backfill would repeat a time that is still to start, and rejects one that the schedule no longer has.
+        let is_pending = matches!(run.outcome, RunOutcome::Upcoming | RunOutcome::Waiting);
+        if self.needs_every_time() && !is_pending && self.backfills_exactly(&[run.scheduled_time]) {
+            return Work::Time(run.scheduled_time);
+        }
+        Work::Scheduled
+    }
+
+    fn is_manual(&self, run: &Run) -> bool {
+        run.request.is_some() && !RunId::is_backfill(&self.cronjob, &run.key())
+    }
+
+    /// Whether each scheduled time has work of its own, which a later run does not do.
+    fn needs_every_time(&self) -> bool {
+        matches!(self.cronjob.policy().missed_runs, MissedRuns::All { .. })
     }
 
     /// Whether `other` has done or is doing the `work` of `run`.
@@ -152,14 +214,15 @@ impl Analysis<'_> {
             return false;
         }
         let is_later = other.scheduled_time >= run.last_time();
+        let is_for_same_time = other.covers(run.last_time()) && !self.is_manual(other);
         match work {
             Work::Scheduled => is_later,
-            Work::Range(..) => is_later && other.request.is_some(),
-            Work::Backfill(at) => {
-                // A user who backfills a time that has already succeeded wants it done again.
-                let was_done_before = other.ended().is_some_and(|end| end <= run.created());
-                other.covers(*at) && !matches!(self.work_of(other), Work::Manual(_)) && !was_done_before
-            }
+            Work::Range(..) if !self.needs_every_time() => is_later && other.request.is_some(),
+            Work::Range(..) | Work::Time(_) => is_for_same_time,
+            Work::Backfill(_) if is_active => is_for_same_time,
+            // A user who backfills a time that has already succeeded wants it done again. A run of which there is no
+            // record has no creation time to compare with.
+            Work::Backfill(at) => run.source != RunSource::Inferred && other.has_done_since(*at, run.created()),
             Work::Manual(_) => false,
         }
     }
@@ -203,6 +266,14 @@ impl Analysis<'_> {
         let is_to_be_deleted = run.outcome == RunOutcome::Running;
         match *make_up {
             MakeUp::DoneBy(other) => advise(self.describe_other_run(other, run)),
+            MakeUp::UpTo(other) => advise(format!(
+                "Job {} would do its work, but keeps the template that it has and may never end. Ask explain again once \
+                 that Job has ended or is deleted.",
+                other.job.as_deref().unwrap_or_default()
+            )),
+            MakeUp::MayBeDone => advise(
+                "Its main container had finished, so the run may have done its work. Check that before you repeat it.",
+            ),
             MakeUp::Requested(id) => {
                 let time = text::time(run.last_time(), self.zone);
                 advise(format!("The request run.{id} will start a run for {time}."))
@@ -220,11 +291,18 @@ impl Analysis<'_> {
                 self.command("trigger"),
             ),
             MakeUp::Trigger => suggest("To run it now", self.command("trigger")),
-            MakeUp::BackfillRange(from, to) => suggest("To make up for these runs", self.backfill(from, to)),
-            MakeUp::BackfillTime(at) => {
+            MakeUp::Backfill(from, to) => {
+                let make_up = if is_to_be_deleted { "After the deletion, make up" } else { "To make up" };
+                let runs = if from == to { "this run" } else { "these runs" };
+                // Later runs soon push an earlier backfill out of the history.
+                let condition = if self.needs_every_time() { ", unless that has been done" } else { "" };
+                suggest(format!("{make_up} for {runs}{condition}"), self.backfill(from, to))
+            }
+            MakeUp::RepeatBackfill(from, to) => {
                 let backfill = if is_to_be_deleted { "After the deletion, backfill" } else { "Backfill" };
-                let text = format!("{backfill} only this time, and add the variables of its request with --env");
-                suggest(text, self.backfill(at, at))
+                let (times, their) = if from == to { ("this time", "its") } else { ("these times", "their") };
+                let text = format!("{backfill} only {times}, and add the variables of {their} request with --env");
+                suggest(text, self.backfill(from, to))
             }
             MakeUp::RepeatCommand => {
                 let repeat = if is_to_be_deleted { "After the deletion, repeat" } else { "Repeat" };
@@ -238,7 +316,7 @@ impl Analysis<'_> {
         if other == run {
             return format!("The run has not ended: {job}.");
         }
-        if let Work::Backfill(at) = self.work_of(run) {
+        if let Work::Time(at) | Work::Backfill(at) = self.work_of(run) {
             return format!("The time {} has another run: {job}.", text::time(at, self.zone));
         }
         match other.request {
@@ -267,8 +345,7 @@ impl Analysis<'_> {
     fn describe_repetition(&self, repeat: &str, run: &Run) -> String {
         let job = run.job.as_deref().unwrap_or_default();
         let mut text = format!("{repeat} the command that requested this run (Job {job}), unless that has been done.");
-        let is_later_manual_run =
-            |other: &&Run| other.scheduled_time > run.scheduled_time && matches!(self.work_of(other), Work::Manual(_));
+        let is_later_manual_run = |other: &&Run| other.scheduled_time > run.scheduled_time && self.is_manual(other);
         if let Some(later) = self.recorded.iter().find(is_later_manual_run)
             && let Some(job) = &later.job
         {

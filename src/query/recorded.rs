@@ -187,7 +187,7 @@ fn cause_of_unfinished(
 /// Whether it is certain that `job` has started no container, given that none of its known Pods has.
 fn is_before_start(job: &JobObject, cause: Option<&Diagnosis>, evidence: &Evidence) -> bool {
     if let Some(progress) = &job.progress
-        && (progress.state == JobState::Running || progress.failed_pods > 0)
+        && (progress.state == JobState::Running || progress.failed_pods > 0 || progress.has_run)
     {
         return false;
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::analysis::Analysis;
 use super::{AsOf, CronJobSnapshot, Evidence, Health, Problem, RunOutcome};
 use crate::health::{Assessment, Facts, HealthReason, assess};
-use crate::model::{Reason, WallTime};
+use crate::model::{Diagnosis, Reason, WallTime};
 use crate::plan::UpstreamState;
 
 /// A failed or missed run that no later success has repaired.
@@ -33,6 +33,10 @@ impl Unrepaired {
 pub(crate) enum Hindrance {
     /// No scheduled run needs repeating. The manual one may have had other parameters, as a trial does.
     OnlyManual,
+    /// Only the backfill of this time has failed. A manual run would not do its work.
+    OnlyBackfill(WallTime),
+    /// Only a sidecar kept the run from succeeding.
+    MayBeDone,
     Suspended,
     Paused,
     Frozen,
@@ -42,8 +46,8 @@ pub(crate) enum Hindrance {
     Upstream(Arc<str>),
 }
 
-fn newest_failure(assessment: &Assessment) -> Option<&HealthReason> {
-    let reasons = assessment.reasons().filter(|reason| !reason.is_over);
+fn newest_failure<'a>(reasons: impl Iterator<Item = &'a HealthReason>) -> Option<&'a HealthReason> {
+    let reasons = reasons.filter(|reason| !reason.is_over);
     reasons.filter(|reason| matches!(reason.health, Health::Failing | Health::Missed)).max_by_key(|reason| reason.began)
 }
 
@@ -55,17 +59,20 @@ impl CronJobSnapshot {
             at: reason.began,
             problem: analysis.problem(reason),
             hindrance,
-            newest: newest_failure(&all).map(|newest| analysis.problem(newest)),
+            newest: newest_failure(all.reasons()).map(|newest| analysis.problem(newest)),
         };
         let scheduled = analysis.assess_without_manual_failures();
-        if let Some(reason) = newest_failure(&scheduled) {
-            return Some(unrepaired(reason, analysis.hindrance(&scheduled, reason.run.at)));
+        if let Some(reason) = newest_failure(scheduled.reasons().filter(|reason| reason.backfilled_at.is_none())) {
+            return Some(unrepaired(reason, analysis.hindrance(&scheduled, reason)));
         }
-        let manual = newest_failure(&all)?;
+        let requested = newest_failure(all.reasons())?;
         // By default one failed Job is kept, so a failed retry displaces that of the scheduled run.
         Some(match analysis.facts(None).run_without_success() {
-            Some(reason) => unrepaired(&reason, analysis.hindrance(&scheduled, reason.run.at)),
-            None => unrepaired(manual, Some(Hindrance::OnlyManual)),
+            Some(reason) => unrepaired(&reason, analysis.hindrance(&scheduled, &reason)),
+            None if requested.backfilled_at.is_some() => {
+                unrepaired(requested, Some(Hindrance::OnlyBackfill(requested.run.at)))
+            }
+            None => unrepaired(requested, Some(Hindrance::OnlyManual)),
         })
     }
 
@@ -90,10 +97,13 @@ impl Analysis<'_> {
         assess(&Facts { runs: &runs, ..self.facts(unrecorded.as_ref()) })
     }
 
-    /// What speaks against repeating the run that was scheduled `at`.
-    fn hindrance(&self, assessment: &Assessment, at: WallTime) -> Option<Hindrance> {
+    /// What speaks against repeating the run of `reason`.
+    fn hindrance(&self, assessment: &Assessment, reason: &HealthReason) -> Option<Hindrance> {
+        let cause = reason.job.as_ref().and_then(|run| run.cause.as_ref());
         let stop = assessment.stop.as_ref().map(|stop| stop.health);
-        if stop == Some(Health::Suspended) {
+        if cause.is_some_and(Diagnosis::may_have_done_work) {
+            Some(Hindrance::MayBeDone)
+        } else if stop == Some(Health::Suspended) {
             Some(Hindrance::Suspended)
         } else if stop.is_some() || self.cronjob.is_paused_after_failures() {
             Some(Hindrance::Paused)
@@ -104,7 +114,7 @@ impl Analysis<'_> {
         } else if self.running().next().is_some() {
             Some(Hindrance::Running)
         } else {
-            let awaited = self.snapshot.after().iter().find(|name| !self.has_upstream_succeeded(name, at));
+            let awaited = self.snapshot.after().iter().find(|name| !self.has_upstream_succeeded(name, reason.run.at));
             awaited.cloned().map(Hindrance::Upstream)
         }
     }

@@ -9,7 +9,7 @@ use super::{Health, Run};
 pub(super) struct Steps<'a> {
     /// The Jobs to delete because they cannot start.
     pub(super) unstarted: Option<UnstartedJobs<'a>>,
-    /// The runs whose Jobs never end, because a container keeps crashing.
+    /// The runs whose Jobs may never end, because a container keeps crashing.
     pub(super) crashing: Vec<&'a Run>,
     /// The runs whose Jobs block others or do not end, and are to be deleted if their work is not needed.
     pub(super) hung: Vec<&'a Run>,
@@ -52,7 +52,11 @@ impl Analysis<'_> {
         let blocker = explained.and_then(|run| self.blocker_of(run));
         let facts = self.facts(None);
         steps.unstarted = self.unstarted_jobs(blocker);
-        steps.crashing = self.running().filter(|run| !steps.deletes(run) && facts.is_in_crash_loop(run)).collect();
+        // A few restarts are usual. They are not if another run of the CronJob has got stuck or has failed.
+        let is_suspect =
+            explained.is_some_and(Run::is_problem) || self.running().any(|run| facts.is_in_crash_loop(run));
+        let keeps_crashing = |run: &Run| facts.is_in_crash_loop(run) || is_suspect && self.is_crashing(run);
+        steps.crashing = self.running().filter(|run| !steps.deletes(run) && keeps_crashing(run)).collect();
 
         // The advice on the explained run already says what to change, unless the CronJob has been corrected.
         let is_covered =

@@ -3,8 +3,10 @@
 
 use super::advice::{advise, suggest, suggest_kubectl};
 use super::analysis::Analysis;
+use super::unstarted::name_jobs;
 use super::{Advice, PodAttempt, Run, RunOutcome, remedy, text};
 use crate::api::names_value;
+use crate::diagnosis::Retry;
 use crate::model::Diagnosis;
 
 impl Analysis<'_> {
@@ -49,13 +51,21 @@ impl Analysis<'_> {
         cause.is_disruption() && (names_value(template, "DisruptionTarget") || names_value(template, "PodEvicted"))
     }
 
+    /// Whether a container of the active `run` has just crashed, and its Job has no limit for the restarts.
+    pub(super) fn is_crashing(&self, run: &Run) -> bool {
+        let is_restarted = matches!(self.failed_attempt(run), Some((_, Retry::Expected)));
+        let is_container = run.cause.as_ref().is_some_and(|cause| cause.container.is_some());
+        is_restarted && is_container && self.snapshot.job_of(run).is_some_and(|job| job.can_crash_for_ever())
+    }
+
     /// For the Jobs of `runs`, in each of which a container keeps crashing.
     pub(super) fn for_crash_loops(&self, runs: &[&Run]) -> Vec<Advice> {
         let Some((oldest, name)) = runs.first().and_then(|run| Some((run, run.job.as_deref()?))) else {
             return Vec::new();
         };
         let mut advice = Vec::from_iter(self.remedy(oldest));
-        advice.push(advise(format!("Job {name} keeps restarting, and nothing ends it unless an attempt succeeds.")));
+        let keep = if runs.len() == 1 { "keeps" } else { "keep" };
+        advice.push(advise(format!("{} {keep} restarting, and may never end.", name_jobs(runs))));
         advice.push(suggest("Read its logs", format!("{} --job {name}", self.command("logs"))));
         advice.extend(self.for_partly_run_jobs(runs));
         advice

@@ -65,7 +65,7 @@ impl Analysis<'_> {
     }
 
     /// The kind of failure that the Job of the active `run` has not got over, and what follows it.
-    fn failed_attempt(&self, run: &Run) -> Option<(&'static str, Retry)> {
+    pub(super) fn failed_attempt(&self, run: &Run) -> Option<(&'static str, Retry)> {
         let (kind, job) = (run.cause_kind()?, self.snapshot.job_of(run)?);
         let retry = self.evidence.findings(job, self.now).retry(job, self.evidence.attempts(job), self.now)?;
         (retry != Retry::Recovered).then_some((kind, retry))

@@ -1,6 +1,8 @@
 //! Tests of the queries on CronJobs and Jobs that are written as JSON: their health, the inferred runs, explanations
 //! and advice. Times without a date are on 2026-03-02, in UTC.
 
+mod backfills;
+mod done_work;
 mod make_up;
 mod recordings;
 mod recoveries;

@@ -122,7 +122,10 @@ impl Analysis<'_> {
         let pods = self.evidence.attempts(job);
         // A Pod that was evicted or deleted still counts as failed, but nothing shows how far it got.
         let failed_pods = pods.iter().filter(|pod| pod.stage == PodStage::Failed || pod.is_deleting()).count();
-        let has_lost_pods = job.progress.as_ref().is_some_and(|progress| progress.failed_pods as usize > failed_pods);
+        let has_lost_pods = job
+            .progress
+            .as_ref()
+            .is_some_and(|progress| progress.has_run || progress.failed_pods as usize > failed_pods);
         !has_lost_pods && !pods.iter().any(|pod| pod.has_work_started)
     }
 
@@ -184,7 +187,7 @@ impl Analysis<'_> {
 }
 
 /// `Job NAME`, or the number of Jobs.
-fn name_jobs(runs: &[&Run]) -> String {
+pub(super) fn name_jobs(runs: &[&Run]) -> String {
     match runs {
         [run] => format!("Job {}", run.job.as_deref().unwrap_or_default()),
         _ => format!("{} Jobs", runs.len()),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use chrono::SecondsFormat;
 
 use super::error_lines::READ_WITHIN;
 use super::session::Session;
@@ -180,6 +181,14 @@ fn advice(session: &Session, snapshot: &CronJobSnapshot, hindrance: &Hindrance) 
                 "only a manual run is known to have failed. To repeat that, add its --env to `{}`",
                 command("trigger")
             )
+        }
+        Hindrance::OnlyBackfill(at) => {
+            let at = at.to_rfc3339_opts(SecondsFormat::Secs, true);
+            let explain = format!("explain {} --at {at}", snapshot.cronjob.arguments());
+            format!("only a backfill is known to have failed; see `{}`", session.client.invocation.own(&explain))
+        }
+        Hindrance::MayBeDone => {
+            format!("its main container had finished, so it may have done its work; see `{}`", command("explain"))
         }
         Hindrance::Suspended => format!("it is suspended; see `{}`", command("resume")),
         Hindrance::Paused => format!("it is paused; see `{}`", command("explain")),

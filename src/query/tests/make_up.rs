@@ -3,7 +3,6 @@
 use super::stuck::{count, lines};
 use super::waiting::{first_of, named, oom_killed, started, waiting};
 use super::*;
-use crate::plan::RunId;
 use crate::query::analysis::Analysis;
 use crate::query::make_up::MakeUp;
 use crate::query::steps::Steps;
@@ -84,10 +83,11 @@ fn only_a_run_for_the_same_time_makes_up_for_one_time_of_a_backfill() {
         backfill c -n n --from 2026-03-02T03:00:00Z --to 2026-03-02T03:00:00Z";
     assert_eq!(advice(&others, "08:50", "03:00").last().unwrap(), expected);
 
-    let repeated = Case::ours().history(json!([first, backfilled("second", "03:00", "succeeded")]));
-    let job = RunId::Backfill("second".into(), at("03:00")).job_name(&repeated.snapshot().cronjob);
-    let lines = advice(&repeated, "08:50", "03:00");
-    assert_eq!((count(&lines, &job), count(&lines, "backfill c")), (1, 0), "{lines:#?}");
+    let mut second = backfilled("second", "03:00", "succeeded");
+    second["delay"] = 20_100.into();
+    let repeated = Case::ours().history(json!([first, second])).explain("08:50", "03:00");
+    assert_eq!(repeated.run.as_ref().unwrap().request.as_deref(), Some("second"));
+    assert_eq!(lines(repeated), [""; 0]);
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn a_success_from_before_a_backfill_does_not_make_up_for_it() {
     let analysis = Analysis::new(&snapshot, as_of("08:50"), &evidence);
     let backfill = analysis.recorded.iter().find(|run| run.request.is_some()).unwrap();
     let make_up = analysis.make_up(backfill, &Steps::default());
-    assert!(matches!(make_up, MakeUp::BackfillTime(time) if time == at("03:00")), "{make_up:?}");
+    assert!(matches!(make_up, MakeUp::RepeatBackfill(time, _) if time == at("03:00")), "{make_up:?}");
 }
 
 #[test]

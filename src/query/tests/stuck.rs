@@ -118,6 +118,22 @@ fn a_job_whose_init_container_hangs_is_not_said_to_start_by_itself() {
 }
 
 #[test]
+fn an_obstacle_that_is_out_of_sight_is_named_as_an_earlier_one() {
+    let stuck = json!({"at": at("08:00"), "job": job_name("c", at("08:00")), "since": at("08:00"), "cause": 0});
+    let causes = json!([{"kind": "ImagePull", "container": "main"}]);
+    let history = json!({"v": 1, "uid": "u", "runs": [], "stuck": stuck, "causes": causes});
+    let init = json!({"name": "wait", "state": {"running": {"startedAt": at("08:05")}}});
+    let status = json!({"phase": "Pending", "initContainerStatuses": [init],
+        "containerStatuses": [container("main", "PodInitializing")]});
+    let snapshot = unready().annotated("history", &history.to_string()).snapshot();
+    let summary = snapshot.summary(as_of("08:06"), &with_pod(status));
+    assert_eq!((summary.health, summary.cause.as_deref()), (Health::Blocked, Some("ImagePull")));
+    let message = summary.message.unwrap();
+    assert!(message.starts_with("Container wait is running"), "{message}");
+    assert!(message.ends_with("earlier obstacle is gone: The image cannot be pulled"), "{message}");
+}
+
+#[test]
 fn a_job_whose_earlier_pod_is_gone_may_have_run() {
     let mut case = unready();
     case.jobs[0]["status"]["failed"] = 1.into();

@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::rows::Mode;
+use super::rows::{MissedRuns, Mode};
 use crate::support::request::request;
 use crate::support::setup::default_setup;
 
@@ -57,16 +57,21 @@ impl Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Work {
     Scheduled,
+    /// With `missed-runs: all`, that of one scheduled time.
+    Period(WallTime),
     Trial,
     Backfill(WallTime),
     BackfillWithoutVariable(WallTime),
 }
 
 impl Work {
-    fn of(job: &Value) -> Self {
+    fn of(job: &Value, missed_runs: MissedRuns) -> Self {
         let variables = container(job)["env"].as_array().cloned().unwrap_or_default();
         let variable = |name: &str| variables.iter().find(|variable| variable["name"] == name);
         let time = variable("CRONJOB_SCHEDULED_TIME").map(|time| time_in(&time["value"]));
+        if let (MissedRuns::All, Some(time)) = (missed_runs, time) {
+            return Self::Period(time);
+        }
         let backfilled = time.filter(|time| BACKFILLED.map(at).contains(time));
         match (backfilled, variable("MODE").is_some()) {
             (Some(time), true) => Self::Backfill(time),
@@ -97,6 +102,7 @@ pub(super) struct Cluster {
     sandbox: Sandbox,
     clock: Clock,
     mode: Mode,
+    missed_runs: MissedRuns,
     kubeconfig: NamedTempFile,
     tasks: TaskTracker,
     shutdown: CancellationToken,
@@ -109,7 +115,7 @@ pub(super) struct Cluster {
 
 impl Cluster {
     /// Returns once the run of 07:50 has succeeded. That success is not counted.
-    pub(super) async fn start(mode: Mode, cronjob: Value) -> Self {
+    pub(super) async fn start(mode: Mode, missed_runs: MissedRuns, cronjob: Value) -> Self {
         let clock = Clock::starting_at(at("07:49:50"));
         let sandbox = Sandbox::new(clock.clone(), 1, sandbox::Options { gc_every: TICK, ..Default::default() });
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -120,14 +126,15 @@ impl Cluster {
         tasks.spawn(async move { tokio::join!(server.serve(listener, stop.clone()), server.run_background(stop)) });
 
         let (scheduler, seen, successes) = Default::default();
-        let mut cluster = Self { sandbox, clock, mode, kubeconfig, tasks, shutdown, scheduler, seen, successes };
+        let mut cluster =
+            Self { sandbox, clock, mode, missed_runs, kubeconfig, tasks, shutdown, scheduler, seen, successes };
         cluster.send(Method::POST, CRONJOBS, cronjob).await.unwrap();
         if mode == Mode::Observed {
             cluster.start_controller(Self::installed(), cluster.shutdown.clone());
         }
         cluster.start_scheduling();
         cluster.pass_until("07:52:00").await;
-        assert_eq!(std::mem::take(&mut cluster.successes), BTreeMap::from([(Work::Scheduled, 1)]));
+        assert_eq!(Vec::from_iter(std::mem::take(&mut cluster.successes).into_values()), [1]);
         cluster
     }
 
@@ -291,7 +298,7 @@ impl Cluster {
     }
 
     fn end_job(&mut self, job: Value) {
-        let (work, start, now) = (Work::of(&job), job["status"]["startTime"].clone(), self.now());
+        let (work, start, now) = (Work::of(&job, self.missed_runs), job["status"]["startTime"].clone(), self.now());
         let is_spared = matches!(work, Work::Backfill(time) if time != at(BACKFILLED[1]));
         let exit = |code: i32, reason: &str| json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": start, "finishedAt": now}});
         if container(&job)["image"] == Fault::Exits.image() && !is_spared {

@@ -14,7 +14,7 @@ use std::sync::Mutex;
 use serde_json::{Value, json};
 
 use self::cluster::{BACKFILLED, Cluster, Fault, Work, at};
-use self::rows::{Mode, Next, Origin, Pause, Policy, Problem, Row};
+use self::rows::{MissedRuns, Mode, Next, Origin, Pause, Policy, Problem, Row};
 use self::user::User;
 
 /// The rows spend most of their time waiting for a command.
@@ -51,7 +51,7 @@ fn following_the_advice_does_each_piece_of_work_once_and_ends_healthy() {
 
 /// Returns what went wrong, with all that the user has read and done.
 async fn play(row: Row) -> Result<(), String> {
-    let mut user = User::new(Cluster::start(row.mode, cronjob(row)).await);
+    let mut user = User::new(Cluster::start(row.mode, row.missed_runs, cronjob(row)).await);
     let result = match cause_problem(row, &mut user).await {
         Ok(questions) => repair(row, &mut user, &questions).await,
         Err(error) => Err(format!("the problem could not be caused: {error}")),
@@ -78,6 +78,9 @@ fn cronjob(row: Row) -> Value {
         }
     } else if has_deadline {
         cronjob["spec"]["startingDeadlineSeconds"] = 120.into();
+    }
+    if row.missed_runs == MissedRuns::All {
+        cronjob["metadata"]["annotations"]["cronjob-controller.dev/missed-runs"] = "all".into();
     }
     cronjob
 }
@@ -130,7 +133,8 @@ async fn cause_problem(row: Row, user: &mut User) -> Result<Vec<String>, String>
 
     // The alert of a stuck Job has no `--at`, and that of a failed or missed run has.
     let about_run = format!(" --at {time}");
-    let may_be_replaced = row.policy == Policy::Replace && row.origin != Origin::Scheduled;
+    let has_own_work = row.origin != Origin::Scheduled || row.missed_runs == MissedRuns::All;
+    let may_be_replaced = row.policy == Policy::Replace && has_own_work;
     Ok(match (row.problem, row.origin) {
         (Problem::Stuck, _) if !may_be_replaced => vec![String::new()],
         (Problem::Stuck, _) | (Problem::Failed, Origin::Scheduled) => vec![String::new(), about_run],
@@ -172,6 +176,15 @@ fn expected_successes(row: Row) -> BTreeMap<Work, usize> {
         Next::Due => row.pause != Pause::Until,
         Next::Active | Next::Stuck => true,
     };
+    if row.missed_runs == MissedRuns::All {
+        expected.insert(Work::Period(at("08:00:00")), 1);
+        // A run that a pause has skipped is not wanted.
+        let was_next_run_missed = row.next == Next::PastDeadline && row.pause == Pause::None;
+        if has_next_run || was_next_run_missed {
+            expected.insert(Work::Period(at("08:10:00")), 1);
+        }
+        return expected;
+    }
     // One run does the scheduled work, whether it is the next one or a triggered one.
     if row.origin == Origin::Scheduled || has_next_run {
         expected.insert(Work::Scheduled, 1);

@@ -31,6 +31,14 @@ pub(super) enum Mode {
     Observed,
 }
 
+/// The annotation `missed-runs`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MissedRuns {
+    Latest,
+    /// Each scheduled time has work of its own.
+    All,
+}
+
 /// How a user has paused the CronJob after the problem began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pause {
@@ -58,6 +66,7 @@ pub(super) struct Row {
     pub(super) origin: Origin,
     pub(super) policy: Policy,
     pub(super) mode: Mode,
+    pub(super) missed_runs: MissedRuns,
     pub(super) pause: Pause,
     pub(super) next: Next,
 }
@@ -71,7 +80,9 @@ impl Row {
                     for mode in [Mode::Adopted, Mode::Observed] {
                         for pause in [Pause::None, Pause::Suspended, Pause::Until] {
                             for next in [Next::Later, Next::Due, Next::PastDeadline, Next::Active, Next::Stuck] {
-                                rows.push(Self { problem, origin, policy, mode, pause, next });
+                                for missed_runs in [MissedRuns::Latest, MissedRuns::All] {
+                                    rows.push(Self { problem, origin, policy, mode, missed_runs, pause, next });
+                                }
                             }
                         }
                     }
@@ -83,7 +94,8 @@ impl Row {
     }
 
     fn can_occur(&self) -> bool {
-        let needs_adoption = self.origin == Origin::Backfilled || self.pause == Pause::Until;
+        let needs_adoption =
+            self.origin == Origin::Backfilled || self.pause == Pause::Until || self.missed_runs == MissedRuns::All;
         if needs_adoption && self.mode == Mode::Observed {
             return false;
         }
@@ -105,8 +117,12 @@ impl Row {
         self.problem == Problem::Stuck && self.policy == Policy::Forbid && is_counted
     }
 
-    /// The deadline and the kind of pause matter only to the work of the schedule, and only if a run is due.
+    /// `missed-runs` matters only to the work of the schedule. So do the deadline and the kind of pause, and those only
+    /// if a run is due.
     fn repeats_another(&self) -> bool {
+        if self.missed_runs == MissedRuns::All && self.origin != Origin::Scheduled {
+            return true;
+        }
         let is_about_due_run = self.origin == Origin::Scheduled && matches!(self.next, Next::Due | Next::PastDeadline);
         match (self.pause, self.next) {
             (Pause::Until, Next::PastDeadline) => true,

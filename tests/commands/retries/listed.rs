@@ -122,7 +122,7 @@ async fn explain_says_how_to_end_a_crash_loop_and_starts_no_run_beside_it() {
     for (restarts, is_advised) in [(5, false), (6, true)] {
         task.listed("OnFailure", "Running", &[backing_off(restarts)]).await;
         let (output, _) = task.cluster.run("explain task", 0);
-        let advice = ["nothing ends it", "An edit of the CronJob does not change", "delete job.batch.volcano.sh"];
+        let advice = ["may never end", "An edit of the CronJob does not change", "delete job.batch.volcano.sh"];
         assert_eq!(advice.map(|part| output.contains(part)), [is_advised; 3], "{output}");
         assert!(!output.contains("trigger"), "{output}");
     }

@@ -1,0 +1,122 @@
+//! What the commands say about a failed backfill, and about the lost runs of a CronJob with `missed-runs: all`.
+
+use super::stuck::{count, lines};
+use super::waiting::{first_of, named, oom_killed, started, waiting};
+use super::*;
+use crate::plan::RunId;
+
+/// The entry of a run of the backfill `id`, whose Job was `created` at that time.
+fn backfilled(id: &str, time: &str, created: &str, result: &str) -> Value {
+    let job = RunId::Backfill(id.into(), at(time)).job_name(&Case::ours().snapshot().cronjob);
+    let delay = (at(created) - at(time)).num_seconds();
+    json!({"at": at(time), "request": id, "job": job, "result": result, "delay": delay, "duration": 5})
+}
+
+fn scheduled(time: &str, result: &str) -> Value {
+    json!({"at": at(time), "result": result, "delay": 0, "duration": 60})
+}
+
+fn backfill(from: &str, to: &str) -> String {
+    format!("backfill c -n n --from 2026-03-02T{from}:00Z --to 2026-03-02T{to}:00Z")
+}
+
+fn failed_backfill() -> Case {
+    Case::ours().history(json!([scheduled("03:00", "succeeded"), backfilled("first", "03:00", "08:10", "failed")]))
+}
+
+#[test]
+fn explain_shows_the_newest_run_of_a_time() {
+    let repaired = json!([scheduled("03:00", "failed"), backfilled("first", "03:00", "08:10", "succeeded")]);
+    for (case, outcome) in
+        [(failed_backfill(), RunOutcome::Failed), (Case::ours().history(repaired), RunOutcome::Succeeded)]
+    {
+        for period in [(at("03:00"), at("03:00")), (at("02:30"), at("03:30"))] {
+            let run = case.snapshot().explain_within(as_of("08:30"), Some(period), &Evidence::default()).run.unwrap();
+            assert_eq!((run.request.as_deref(), run.outcome), (Some("first"), outcome));
+        }
+    }
+}
+
+#[test]
+fn explain_advises_on_the_backfill_that_makes_the_cronjob_fail_even_if_only_the_incident_knows_it() {
+    let mut problem = backfilled("first", "08:00", "08:10", "failed");
+    (problem["health"], problem["since"], problem["kinds"]) = (json!("Failing"), json!(at("08:10")), json!(["failed"]));
+    let forgotten =
+        Case::ours().annotated("history", &json!({"v": 1, "uid": "u", "runs": [], "problem": problem}).to_string());
+    for (case, time) in [(failed_backfill(), "03:00"), (forgotten.clone(), "08:00")] {
+        for asked in [None, Some(at(time))] {
+            let explanation = case.snapshot().explain(as_of("08:30"), asked, &Evidence::default());
+            assert_eq!(explanation.cron_job.health, Health::Failing);
+            let lines = lines(explanation);
+            assert!(lines.last().is_some_and(|line| line.ends_with(&backfill(time, time))), "{lines:#?}");
+        }
+    }
+    // Nothing updates the history of a CronJob that has been released.
+    let later = forgotten.job("09:00", Some(("Complete", "09:05")));
+    assert_eq!(later.snapshot().summary(as_of("09:30"), &Evidence::default()).health, Health::Healthy);
+}
+
+#[test]
+fn trigger_failed_leaves_out_a_failed_backfill_but_not_the_scheduled_failure_beside_it() {
+    let unrepaired = |case: Case| case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap();
+    assert_eq!(unrepaired(failed_backfill()).hindrance, Some(Hindrance::OnlyBackfill(at("03:00"))));
+    let both = json!([scheduled("08:00", "failed"), backfilled("first", "03:00", "08:10", "failed")]);
+    assert_eq!(unrepaired(Case::run_by(FIELD_MANAGER).history(both)).hindrance, None);
+}
+
+#[test]
+fn with_missed_runs_all_only_a_run_for_the_same_time_makes_up_for_a_run() {
+    let manual = json!({"at": at("08:20"), "request": "again", "job": "again", "result": "succeeded"});
+    let advice =
+        |runs: Value| lines(Case::ours().annotated("missed-runs", "all").history(runs).explain("08:50", "03:00"));
+    for lost in [scheduled("03:00", "failed"), skipped("02:00", "04:00", "Deadline")] {
+        let expected = format!("To make up for this run, unless that has been done: {}", backfill("03:00", "03:00"));
+        assert_eq!(advice(json!([lost, manual])).last(), Some(&expected));
+        let lines = advice(json!([lost, backfilled("first", "03:00", "08:10", "succeeded")]));
+        assert_eq!(count(&lines, "backfill c"), 0, "{lines:#?}");
+    }
+}
+
+#[test]
+fn with_missed_runs_all_a_manual_run_does_not_make_up_for_a_missed_range() {
+    let manual = json!({"at": at("11:20"), "request": "again", "job": "again", "result": "succeeded"});
+    let case =
+        Case::ours().annotated("missed-runs", "all").history(json!([skipped("09:00", "11:00", "Deadline"), manual]));
+    let lines = lines(case.snapshot().explain(as_of("11:30"), None, &Evidence::default()));
+    assert!(lines.last().unwrap().ends_with(&backfill("09:00", "11:00")), "{lines:#?}");
+}
+
+#[test]
+fn consecutive_times_that_each_need_a_run_get_one_backfill() {
+    let mut case = Case::run_by(FIELD_MANAGER).annotated("missed-runs", "all");
+    let mut evidence = Evidence::default();
+    for time in ["03:00", "04:00", "05:00", "07:00"] {
+        case = case.job(time, None);
+        case.jobs.last_mut().unwrap()["status"] = json!({"active": 1, "ready": 0});
+        let container = json!({"name": "main", "state": {"waiting": {"reason": "ErrImagePull"}}});
+        let pod = json!({"metadata": {"name": "p", "creationTimestamp": at(time)},
+            "status": {"phase": "Pending", "containerStatuses": [container]}});
+        let pod = PodAttempt::decode(&pod.to_string(), &Default::default()).unwrap();
+        evidence.add_pods(&time.into(), vec![pod.into()]);
+    }
+    let case = case.job("06:00", Some(("Complete", "06:05"))).job("08:00", Some(("Complete", "08:05")));
+    let lines = lines(case.snapshot().explain(as_of("08:30"), None, &evidence));
+    let found =
+        [&backfill("03:00", "05:00"), &backfill("07:00", "07:00"), "backfill c", "--env", "trigger", "its place"];
+    assert_eq!(found.map(|part| count(&lines, part)), [1, 1, 2, 0, 0, 0], "{lines:#?}");
+}
+
+#[test]
+fn an_upstream_with_missed_runs_all_gets_no_backfill_of_a_time_that_starts_by_itself() {
+    let suspended = named("extract", json!({})).spec("suspend", true);
+    let running = started(named("extract", json!({})), "09:00", true).spec("suspend", true);
+    for (upstream, expected) in [
+        (oom_killed(), "backfill extract -n n --from 2026-03-02T09:00:00Z --to 2026-03-02T09:00:00Z"),
+        (suspended, "starts by itself once the CronJob is resumed."),
+        (running, "(Running)."),
+    ] {
+        let snapshot = first_of(&[waiting("load", "extract"), upstream.annotated("missed-runs", "all")]);
+        let lines = lines(snapshot.explain(as_of("09:30"), None, &Evidence::default()));
+        assert!(lines.last().is_some_and(|line| line.ends_with(expected)), "{expected}: {lines:#?}");
+    }
+}
