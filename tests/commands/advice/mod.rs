@@ -148,7 +148,7 @@ async fn repair(row: Row, user: &mut User, questions: &[String]) -> Result<(), S
     }
     user.finish().await?;
     // A colleague who finds the alert later must not start anything.
-    let mut explanation = user.follow_advice(questions.last().unwrap()).await?;
+    let explanation = user.follow_advice(questions.last().unwrap()).await?;
     user.finish().await?;
 
     let (succeeded, expected) = (user.cluster.successes(), expected_successes(row));
@@ -157,10 +157,6 @@ async fn repair(row: Row, user: &mut User, questions: &[String]) -> Result<(), S
     }
     if user.cluster.now() >= at("08:20:00") {
         return Err("only a further scheduled run has repaired it".to_owned());
-    }
-    if row.flaps() {
-        user.cluster.pass_until("08:52:00").await;
-        explanation = user.follow_advice("").await?;
     }
     let summary = &explanation["cronJob"];
     if summary["health"] != "Healthy" || summary["active"] != 0 {

@@ -130,10 +130,4 @@ impl Row {
             _ => false,
         }
     }
-
-    /// Whether the CronJob has two incidents within an hour, after which it needs three successes to be healthy. The
-    /// first ends when the stuck Job of the backfill is replaced, since a later time than its own has succeeded.
-    pub(super) fn flaps(&self) -> bool {
-        self.origin == Origin::Backfilled && self.policy == Policy::Replace && self.next == Next::Stuck
-    }
 }
