@@ -194,11 +194,6 @@ impl Facts<'_> {
     /// The failed, missed and stuck runs, most urgent first.
     fn problems(&self, stuck: Option<&HealthReason>, stop: &Stop) -> Vec<HealthReason> {
         let mut problems = self.failures(stop.resumed);
-        if let Some(backfill) = self.failed_backfill() {
-            problems.retain(|other| !other.run.is_same(&backfill.run));
-            let older = problems.iter().position(|other| other.counts_from() <= backfill.counts_from());
-            problems.insert(older.unwrap_or(problems.len()), backfill);
-        }
         let Some(stuck) = stuck else { return problems };
         // A stuck run does not hide the failure of a later one.
         let is_later_failure = |other: &HealthReason| {

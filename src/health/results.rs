@@ -69,11 +69,13 @@ impl Facts<'_> {
         Some(success.min(newest - TimeDelta::seconds(1)))
     }
 
-    /// The newest failure and the newest miss that no success has repaired, the newer one first.
+    /// The newest failure and the newest miss that no success has repaired, the newer one first. A failed backfill
+    /// is a reason of its own, and a pause after failures comes before all of them.
     pub(super) fn failures(&self, resumed: Option<WallTime>) -> Vec<HealthReason> {
         let repaired = self.repaired();
         let mut reasons: Vec<HealthReason> = Vec::new();
         reasons.extend(self.paused_after_failures().or_else(|| self.always_replaced()));
+        let general_reasons = reasons.len();
         for run in self.unrecorded_miss(resumed).into_iter().chain(self.results()) {
             if run.outcome == RunOutcome::Succeeded || Some(run.last_time()) <= repaired {
                 break;
@@ -85,6 +87,13 @@ impl Facts<'_> {
         }
         if reasons.is_empty() {
             reasons.extend(self.failing_by_status());
+        }
+        if let Some(backfill) = self.failed_backfill() {
+            let mut of_runs = reasons.split_off(general_reasons);
+            of_runs.retain(|other| !other.run.is_same(&backfill.run));
+            let older = of_runs.iter().position(|other| other.counts_from() <= backfill.counts_from());
+            of_runs.insert(older.unwrap_or(of_runs.len()), backfill);
+            reasons.append(&mut of_runs);
         }
         reasons
     }

@@ -6,7 +6,7 @@ use super::analysis::Analysis;
 use super::{AsOf, CronJobSnapshot, Evidence, Health, Problem, RunOutcome};
 use crate::health::{Assessment, Facts, HealthReason, assess};
 use crate::model::{Diagnosis, Reason, WallTime};
-use crate::plan::UpstreamState;
+use crate::plan::{RunId, UpstreamState};
 
 /// A failed or missed run that no later success has repaired.
 pub(crate) struct Unrepaired {
@@ -69,7 +69,7 @@ impl CronJobSnapshot {
         // By default one failed Job is kept, so a failed retry displaces that of the scheduled run.
         Some(match analysis.facts(None).run_without_success() {
             Some(reason) => unrepaired(&reason, analysis.hindrance(&scheduled, &reason)),
-            None if requested.backfilled_at.is_some() => {
+            None if RunId::is_backfill(&analysis.cronjob, &requested.run) => {
                 unrepaired(requested, Some(Hindrance::OnlyBackfill(requested.run.at)))
             }
             None => unrepaired(requested, Some(Hindrance::OnlyManual)),

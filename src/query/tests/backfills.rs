@@ -65,6 +65,27 @@ fn trigger_failed_leaves_out_a_failed_backfill_but_not_the_scheduled_failure_bes
 }
 
 #[test]
+fn trigger_failed_knows_a_backfill_of_which_only_the_last_failure_is_left() {
+    let history =
+        json!({"v": 1, "uid": "u", "runs": [], "lastFailure": backfilled("first", "03:00", "08:10", "failed")});
+    let mut case =
+        Case::run_by(FIELD_MANAGER).spec("schedule", "0 12 * * *").annotated("history", &history.to_string());
+    case.cronjob["status"] = json!({});
+    let unrepaired = case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap();
+    assert_eq!(unrepaired.hindrance, Some(Hindrance::OnlyBackfill(at("03:00"))));
+}
+
+#[test]
+fn a_failed_backfill_does_not_hide_a_pause_after_failures() {
+    let runs = json!([scheduled("08:00", "failed"), backfilled("first", "08:00", "08:10", "failed")]);
+    let history = json!({"v": 1, "uid": "u", "runs": runs, "failures": 1, "paused": at("08:01")});
+    let case =
+        Case::run_by(FIELD_MANAGER).annotated("pause-after-failures", "1").annotated("history", &history.to_string());
+    let message = case.snapshot().summary(as_of("08:30"), &Evidence::default()).message.unwrap();
+    assert!(message.contains("paused after repeated failures"), "{message}");
+}
+
+#[test]
 fn with_missed_runs_all_only_a_run_for_the_same_time_makes_up_for_a_run() {
     let manual = json!({"at": at("08:20"), "request": "again", "job": "again", "result": "succeeded"});
     let advice =
