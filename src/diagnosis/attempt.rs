@@ -56,8 +56,8 @@ pub(crate) struct PodAttempt {
     pub(crate) running: Option<(Box<str>, Option<WallTime>)>,
     /// The newest start among its running containers, without the sidecars.
     pub(crate) newest_start: Option<WallTime>,
-    /// The name and the last start of each container that has started. It is empty once the Pod has ended.
-    pub(crate) last_starts: Box<[(Box<str>, WallTime)]>,
+    /// The name and the last start of each container. It is empty once the Pod has ended.
+    pub(crate) last_starts: Box<[(Box<str>, Option<WallTime>)]>,
     /// When it last made progress, or when its current obstacle began.
     pub(crate) since: Option<WallTime>,
     /// The last obstacle that its status has shown since it made progress. The status shows none while the kubelet
@@ -236,14 +236,17 @@ impl PodAttempt {
         (Some(started) >= self.failed_at()).then_some(started)
     }
 
-    /// Whether `container`, or else any of its containers, has started after `time`.
+    /// Whether `container` has started after `time`. Without such a container, any other counts. A webhook may have
+    /// injected it only into an earlier Pod.
     pub(crate) fn has_started_after(&self, container: Option<&str>, time: Option<WallTime>) -> bool {
-        // A virtual kubelet may report the phase `Running` without any times.
-        if self.last_starts.is_empty() {
+        let Some(newest) = self.last_starts.iter().filter_map(|(_, start)| *start).max() else {
+            // A virtual kubelet may report the phase `Running` without any times.
             return self.stage == PodStage::Started;
+        };
+        match self.last_starts.iter().find(|(name, _)| Some(&**name) == container) {
+            Some((_, start)) => *start > time,
+            None => Some(newest) > time,
         }
-        let is_meant = |name: &str| container.is_none_or(|container| container == name);
-        self.last_starts.iter().any(|(name, start)| is_meant(name) && Some(*start) > time)
     }
 
     /// The kind of problem that its status shows, without considering events.

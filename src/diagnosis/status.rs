@@ -101,15 +101,13 @@ impl<'a> PodView<'a> {
         self.workers().filter_map(|status| status.state.running.as_ref()?.started_at).max()
     }
 
-    /// When each container last started, if it ever has. A start that failed counts too, with the time of its end.
-    pub(super) fn last_starts(&self) -> Box<[(Box<str>, WallTime)]> {
+    /// Each container's name and last start. A start that failed counts too, with the time of its end.
+    pub(super) fn last_starts(&self) -> Box<[(Box<str>, Option<WallTime>)]> {
         let start_of = |state: &Detail| state.started_at.filter(|at| at.timestamp() > 0).or(state.finished_at);
         let mut starts = Vec::new();
         for status in self.statuses() {
             let attempts = [&status.state.running, &status.state.terminated, &status.last_state.terminated];
-            if let Some(start) = attempts.into_iter().flatten().filter_map(start_of).max() {
-                starts.push((status.name.clone(), start));
-            }
+            starts.push((status.name.clone(), attempts.into_iter().flatten().filter_map(start_of).max()));
         }
         starts.into()
     }

@@ -15,7 +15,11 @@ impl Analysis<'_> {
         if let Some(advice) = self.for_lost_pod(run) {
             return Some(advice);
         }
-        let cause = run.cause.as_ref()?;
+        // An obstacle that still holds a container may be out of sight.
+        let stuck = self.assess().stuck.and_then(|stuck| stuck.job).filter(|stuck| stuck.job == run.job);
+        let held = stuck.and_then(|stuck| stuck.cause).filter(|cause| cause.held_container().is_some());
+        let shown = run.cause.as_ref();
+        let cause = if shown.is_some_and(|cause| cause.kind.is_obstacle()) { shown } else { held.as_ref().or(shown) }?;
         if self.is_retried_already(cause) {
             return None;
         }

@@ -126,11 +126,14 @@ fn an_obstacle_that_is_out_of_sight_is_named_as_an_earlier_one() {
     let status = json!({"phase": "Pending", "initContainerStatuses": [init],
         "containerStatuses": [container("main", "PodInitializing")]});
     let snapshot = unready().annotated("history", &history.to_string()).snapshot();
-    let summary = snapshot.summary(as_of("08:06"), &with_pod(status));
+    let evidence = with_pod(status);
+    let summary = snapshot.summary(as_of("08:06"), &evidence);
     assert_eq!((summary.health, summary.cause.as_deref()), (Health::Blocked, Some("ImagePull")));
     let message = summary.message.unwrap();
     assert!(message.starts_with("Container wait is running"), "{message}");
     assert!(message.ends_with("earlier obstacle is gone: The image cannot be pulled"), "{message}");
+    let lines = lines(snapshot.explain(as_of("08:06"), None, &evidence));
+    assert!(lines[0].starts_with("Check the image's name"), "{lines:#?}");
 }
 
 #[test]

@@ -144,3 +144,20 @@ async fn a_passing_obstacle_does_not_end_a_crash_loop() {
         scene.end().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_pod_without_the_held_container_recovers_when_it_starts() {
+    let scene = Scene::without_jobs(Mode::Adopted, BATCH, BATCH.cronjob(DAILY, "1h", json!({}))).await;
+    scene.until("08:00:05").await;
+    create_pod_with_policy(&scene.world, BATCH, "OnFailure").await;
+    scene.set_job_status(json!({"startTime": today("08:00:00"), "active": 1})).await;
+    // A webhook has injected the init container, and is then turned off.
+    scene.set_init_and_main("08:00:15", no_image(), waiting("PodInitializing")).await;
+    scene.expect("08:02:00", "Blocked").await;
+    scene.replace_pod("08:02:00").await;
+    scene.set_container("08:02:05", 0, waiting("ContainerCreating"), json!({})).await;
+    scene.expect("08:03:00", "Blocked").await;
+    scene.set_container("08:03:00", 0, running("08:03:00"), json!({})).await;
+    scene.expect("08:03:03", "Healthy").await;
+    scene.end().await;
+}
