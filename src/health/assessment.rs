@@ -24,6 +24,8 @@ pub(crate) struct HealthReason {
     pub(crate) began: WallTime,
     /// For the failure of a backfill, when its Job was created.
     pub(crate) backfilled_at: Option<WallTime>,
+    /// Whether the receivers know only of a backfill's problem, so that this one must not wait for a reminder.
+    pub(super) is_first_beside_backfill: bool,
     /// Whether the problem is gone, and is listed only because it has been recurring.
     pub(crate) is_over: bool,
     /// Whether a user has suspended or paused the CronJob since the problem began. It then fires no alert.
@@ -86,11 +88,6 @@ impl HealthReason {
         }
     }
 
-    /// The time that decides which of two problems is the newer one.
-    pub(super) fn counts_from(&self) -> WallTime {
-        self.backfilled_at.unwrap_or(self.run.at)
-    }
-
     /// Whether the problem lies in how the CronJob is set up, and not in one of its runs.
     pub(super) fn is_about_configuration(&self) -> bool {
         self.health == Health::Invalid || self.is_lapse_of_adoption()
@@ -115,6 +112,7 @@ impl HealthReason {
             job: None,
             began: at,
             backfilled_at: None,
+            is_first_beside_backfill: false,
             is_over: false,
             is_acknowledged: false,
             lapse: None,
@@ -135,6 +133,11 @@ impl HealthReason {
 }
 
 impl ConditionState {
+    /// The most urgent reason about the newest run. A failed backfill is as new as its Job.
+    pub(super) fn newest(&self) -> Option<&HealthReason> {
+        self.reasons.iter().rev().max_by_key(|reason| reason.backfilled_at.unwrap_or(reason.run.at))
+    }
+
     pub(super) fn unacknowledged(&self) -> &[HealthReason] {
         &self.reasons[..self.reasons.partition_point(|reason| !reason.is_acknowledged)]
     }

@@ -60,7 +60,7 @@ impl Facts<'_> {
 
     /// When the Job of the backfill in `stored` was created. If no record of it is left, this is the latest possible
     /// time, so that an earlier success is not taken for its repair.
-    fn creation_of_backfill(&self, stored: &IncidentCondition) -> WallTime {
+    pub(super) fn creation_of_backfill(&self, stored: &IncidentCondition) -> WallTime {
         match self.runs.iter().find(|run| run.is(&stored.run)) {
             Some(run) => run.created(),
             None => later_of(stored.since, self.history().log.trimmed_ends.requested),
@@ -74,6 +74,18 @@ impl Facts<'_> {
 
     fn repair_of_backfill(&self, at: WallTime, created: WallTime) -> Option<&Run> {
         self.successes().find(|run| run.scheduled_time >= created || run.has_done_since(at, created))
+    }
+
+    /// Whether `reason` would open an incident, if `stored` were not already open for a backfill.
+    pub(super) fn is_first_beside_backfill(&self, reason: &HealthReason, stored: &IncidentCondition) -> bool {
+        if stored.ended.is_some() || !self.is_backfill(&stored.run) || self.is_backfill(&reason.notified_run()) {
+            return false;
+        }
+        let kind = reason.health.kind();
+        if kind != NotificationKind::Failed {
+            return !stored.kinds.contains(kind);
+        }
+        stored.notified_at < reason.began && self.history().scheduling.consecutive_failures <= 1
     }
 
     /// The newest success that repairs the run which the `stored` condition is about.

@@ -70,9 +70,10 @@ pub(crate) fn advance(
 /// Returns the incident with the failed backfill of `assessment`, if there is one, and notifies no receiver. Use it while
 /// [`advance`] has to wait, because the further runs of the backfill can push the failure out of the history meanwhile.
 pub(crate) fn keep_failed_backfill(history: &History, assessment: &Assessment, now: WallTime) -> Option<Incident> {
-    assessment.failed_backfill()?;
+    let newest = assessment.problem.newest().filter(|reason| reason.backfilled_at.is_some())?;
+    let only_backfill = ConditionState { reasons: vec![newest.clone()], ..assessment.problem.clone() };
     let mut incident = history.incident().clone();
-    IncidentChange::new(history, now).update_condition(&mut incident.problem, &assessment.problem, assessment);
+    IncidentChange::new(history, now).update_condition(&mut incident.problem, &only_backfill, assessment);
     Some(incident)
 }
 
@@ -179,8 +180,7 @@ impl IncidentChange {
         }
 
         let condition = stored.as_mut()?;
-        // Of several reasons about the newest run, this takes the most urgent.
-        let newest = state.reasons.iter().rev().max_by_key(|reason| reason.counts_from())?;
+        let newest = state.newest()?;
         let is_backfill = newest.backfilled_at.is_some();
         // All failures of one backfill are one problem.
         let is_new_problem =
@@ -310,6 +310,7 @@ impl IncidentChange {
             let kind = reason.health.kind();
             // An earlier problem must not hide for an hour that the CronJob has lost its controller.
             let is_new_lapse = reason.lapse.is_some() && condition.notified_at < reason.began;
+            let is_urgent = is_new_lapse || reason.is_first_beside_backfill;
             let mut to = Vec::new();
             for recipient in &route.0 {
                 if !recipient.changes.contains(kind) || notified_now.contains(&recipient.name) {
@@ -318,7 +319,7 @@ impl IncidentChange {
                 let is_new = !notified.contains(&recipient.name);
                 let is_chat = recipient.is_chat_for(kind);
                 let needs_reminder = has_changed && is_chat;
-                if is_new || is_new_lapse || (needs_reminder && remind_at <= self.now) {
+                if is_new || is_urgent || (needs_reminder && remind_at <= self.now) {
                     to.push(recipient.name.clone());
                     if recipient.gets_output && has_output {
                         condition.without_output.retain(|name| *name != recipient.name);

@@ -70,7 +70,7 @@ impl Facts<'_> {
     }
 
     /// The newest failure and the newest miss that no success has repaired, the newer one first. A failed backfill
-    /// is a reason of its own, and a pause after failures comes before all of them.
+    /// comes last, so that it hides neither.
     pub(super) fn failures(&self, resumed: Option<WallTime>) -> Vec<HealthReason> {
         let repaired = self.repaired();
         let mut reasons: Vec<HealthReason> = Vec::new();
@@ -91,9 +91,8 @@ impl Facts<'_> {
         if let Some(backfill) = self.failed_backfill() {
             let mut of_runs = reasons.split_off(general_reasons);
             of_runs.retain(|other| !other.run.is_same(&backfill.run));
-            let older = of_runs.iter().position(|other| other.counts_from() <= backfill.counts_from());
-            of_runs.insert(older.unwrap_or(of_runs.len()), backfill);
             reasons.append(&mut of_runs);
+            reasons.push(backfill);
         }
         reasons
     }
@@ -255,6 +254,8 @@ impl Facts<'_> {
         }
         for reason in &mut reasons {
             reason.is_acknowledged = stop.acknowledges(reason);
+            reason.is_first_beside_backfill =
+                stored.is_some_and(|stored| self.is_first_beside_backfill(reason, stored));
         }
         reasons.sort_by_key(|reason| reason.is_acknowledged);
         let was_about_backfill = stored.is_some_and(|stored| self.is_backfill(&stored.run));
@@ -266,8 +267,15 @@ impl Facts<'_> {
     fn successes_needed(&self, stored: &IncidentCondition, current: Option<&HealthReason>) -> u8 {
         let Some(ended) = stored.ended else { return stored.needs };
         let Some(current) = current else { return 0 };
-        if self.now - ended >= FLAPS_WITHIN || current.is_about_configuration() || current.backfilled_at.is_some() {
+        if self.now - ended >= FLAPS_WITHIN || current.is_about_configuration() {
             return 0;
+        }
+        if self.is_backfill(&stored.run) || self.is_backfill(&current.run) {
+            // A backfill can fail again after each scheduled success. It has nothing to do with other runs.
+            if current.run.request != stored.run.request {
+                return 0;
+            }
+            return if current.run.is_same(&stored.run) { 1 } else { FLAPPING_NEEDS };
         }
         // If the same run is stuck again, that is not flapping, but the run has to succeed to end the condition.
         if current.run.at <= stored.run.at {
@@ -322,7 +330,14 @@ impl Facts<'_> {
         last_problem: Option<&Run>,
         timer: &mut Timer,
     ) -> Option<String> {
-        let counts = |run: &&Run| run.outcome == RunOutcome::Succeeded && run.scheduled_time >= stored.run.at;
+        let mut since = stored.run.at;
+        if self.is_backfill(&stored.run) {
+            since = self.creation_of_backfill(stored);
+            if self.successes().any(|run| run.has_done_since(stored.run.at, since)) {
+                return None;
+            }
+        }
+        let counts = |run: &&Run| run.outcome == RunOutcome::Succeeded && run.scheduled_time >= since;
         let streak: Vec<_> = self.results().take_while(counts).collect();
         if streak.len() >= stored.needs.into() {
             return None;
@@ -332,9 +347,7 @@ impl Facts<'_> {
             return None;
         }
         if stored.needs < FLAPPING_NEEDS {
-            // The repair of a backfill is not in the streak if a later time has failed before.
-            let is_repaired = self.repair_of(stored).is_some() && self.is_backfill(&stored.run);
-            return (!is_repaired).then(|| "A run was stuck more than once, and has not succeeded yet".to_owned());
+            return Some("A run was stuck more than once, and has not succeeded yet".to_owned());
         }
         let count = streak.len();
         let needs = stored.needs;

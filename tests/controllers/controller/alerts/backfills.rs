@@ -249,3 +249,55 @@ async fn a_bad_day_of_a_suspended_cronjob_is_reported_until_it_is_suspended_agai
     assert_eq!(scene.chat(), ["failed"]);
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_backfill_does_not_hide_the_next_problem_of_a_scheduled_run_from_chat() {
+    for (problem, backfill_goes_on) in [("failed", false), ("failed", true), ("is stuck", false)] {
+        let scene = Scene::after_run(BATCH.cronjob("0,10,20 8 * * *", "1h", json!({})), "Complete").await;
+        scene.backfill("first", &day(3), Jobs::Kept, |_| true).await;
+        scene.until("08:10:05").await;
+        if problem == "failed" {
+            let (scheduled, _) = scene.unfinished_jobs().await.remove(0);
+            if backfill_goes_on {
+                scene.request("second", &day(4)).await;
+                let (backfill, _) = scene.unfinished_jobs().await.remove(1);
+                scene.world.finish("default", &backfill, "Failed").await;
+                scene.until("08:11:00").await;
+            }
+            scene.world.finish("default", &scheduled, "Failed").await;
+            // The second failure in a row waits for the reminder, as it does without a backfill.
+            scene.until("08:15:00").await;
+            scene.backfill("third", &day(5), Jobs::Kept, |_| true).await;
+            scene.until("08:20:05").await;
+            scene.end_jobs(Jobs::Kept, |_| true).await;
+        }
+        scene.until("08:30:00").await;
+        assert_eq!(scene.chat(), ["failed", problem]);
+        let post = scene.bodies("slack")[1].to_string();
+        assert!(post.contains(&today("08:10:00")), "{post}");
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_that_goes_on_failing_between_scheduled_successes_flaps() {
+    let scene = Scene::after_run(BATCH.cronjob(MINUTELY, "1h", json!({})), "Complete").await;
+    scene.request("minutes", "2026-02-01T00:00..2026-02-01T00:24").await;
+    for minute in 1..30 {
+        scene.until(&format!("08:{minute:02}:05")).await;
+        let jobs = scene.unfinished_jobs().await;
+        scene.world.finish("default", &jobs[0].0, "Complete").await;
+        scene.until(&format!("08:{minute:02}:30")).await;
+        // The end of one Job of the backfill starts another, which is newer than the success, and fails too.
+        if let Some((oldest, _)) = jobs.get(1) {
+            scene.world.finish("default", oldest, "Failed").await;
+            scene.world.pass(Duration::from_secs(5)).await;
+            if let Some((newest, _)) = scene.unfinished_jobs().await.pop() {
+                scene.world.finish("default", &newest, "Failed").await;
+            }
+        }
+    }
+    scene.expect("08:29:50", "Healthy").await;
+    assert_eq!(scene.chat(), ["failed", "recovered", "failed", "recovered"]);
+    scene.end().await;
+}
