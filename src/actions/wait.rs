@@ -65,8 +65,7 @@ pub(crate) async fn wait(target: &mut Target<'_>, awaited: Awaited<'_>) -> anyho
         let has_failed = aborted.is_some() || jobs().any(|job| job.finish.is_some() && !job.succeeded);
         let evidence =
             if has_failed { Evidence::read(target.client, &target.snapshot).await } else { Evidence::default() };
-        let mut runs = target.snapshot.runs(target.as_of, &evidence);
-        runs.retain(|run| run.request.as_deref() == Some(&id));
+        let runs = target.snapshot.runs_of_request(&id, target.as_of, &evidence);
         for run in
             runs.iter().rev().filter(|run| run.outcome != RunOutcome::Running && reported.insert(run.job.clone()))
         {
@@ -100,6 +99,12 @@ pub(crate) async fn wait(target: &mut Target<'_>, awaited: Awaited<'_>) -> anyho
                     progress.is_some_and(|progress| progress.done && progress.through.is_some()),
                     "the backfill was stopped or rejected"
                 );
+            }
+            if let Awaited::Backfill { runs: total, .. } = &awaited
+                && reported.len() < *total
+            {
+                let unseen = total - reported.len();
+                target.warn(&format!("{unseen} of {total} results were not seen before they left the run history"));
             }
             return match unsuccessful {
                 0 if reported.is_empty() => bail!("the Job was deleted before its result was seen"),

@@ -27,8 +27,7 @@ impl CronJobSnapshot {
         let analysis = Analysis::new(self, as_of, evidence);
         let mut runs = analysis.runs();
         let failed_backfill = analysis.assess().failed_backfill().cloned();
-        // Only the incident may still know that run.
-        runs.extend(failed_backfill.clone().filter(|failed| !analysis.recorded.contains(failed)));
+        runs.extend(analysis.forgotten_backfill());
         let mut notes = Vec::new();
         let mut last_problem = None;
         let mut chosen;

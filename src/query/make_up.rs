@@ -301,7 +301,11 @@ impl Analysis<'_> {
             MakeUp::RepeatBackfill(from, to) => {
                 let backfill = if is_to_be_deleted { "After the deletion, backfill" } else { "Backfill" };
                 let (times, their) = if from == to { ("this time", "its") } else { ("these times", "their") };
-                let text = format!("{backfill} only {times}, and add the variables of {their} request with --env");
+                let mut text = format!("{backfill} only {times}, and add the variables of {their} request with --env");
+                // A failed Job and `lastFailure` outlive the entry of their repair.
+                if !is_to_be_deleted && !self.history().finished().any(|entry| run.is(&entry.key())) {
+                    text += ", unless that has been done";
+                }
                 suggest(text, self.backfill(from, to))
             }
             MakeUp::RepeatCommand => {

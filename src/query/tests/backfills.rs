@@ -51,6 +51,8 @@ fn explain_advises_on_the_backfill_that_makes_the_cronjob_fail_even_if_only_the_
             assert!(lines.last().is_some_and(|line| line.ends_with(&backfill(time, time))), "{lines:#?}");
         }
     }
+    let listed = forgotten.snapshot().runs_of_request("first", as_of("08:30"), &Evidence::default());
+    assert_eq!(Vec::from_iter(listed.iter().map(|run| run.outcome)), [RunOutcome::Failed]);
     // Nothing updates the history of a CronJob that has been released.
     let later = forgotten.job("09:00", Some(("Complete", "09:05")));
     assert_eq!(later.snapshot().summary(as_of("09:30"), &Evidence::default()).health, Health::Healthy);
@@ -73,6 +75,18 @@ fn trigger_failed_knows_a_backfill_of_which_only_the_last_failure_is_left() {
     case.cronjob["status"] = json!({});
     let unrepaired = case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap();
     assert_eq!(unrepaired.hindrance, Some(Hindrance::OnlyBackfill(at("03:00"))));
+}
+
+#[test]
+fn a_failure_that_has_left_the_history_may_have_been_repaired_unseen() {
+    let history =
+        json!({"v": 1, "uid": "u", "runs": [], "lastFailure": backfilled("first", "03:00", "08:10", "failed")});
+    let dropped = Case::ours().annotated("history", &history.to_string());
+    for (case, has_condition) in [(dropped, true), (failed_backfill(), false)] {
+        let last = lines(case.explain("08:30", "03:00")).pop().unwrap();
+        assert!(last.ends_with(&backfill("03:00", "03:00")), "{last}");
+        assert_eq!(last.contains("unless that has been done"), has_condition, "{last}");
+    }
 }
 
 #[test]
