@@ -86,9 +86,16 @@ pub(super) async fn page(
     let awaits_evidence = evidence.is_none();
     let evidence = evidence.unwrap_or_default();
     let (runs, invocation) = (snapshot.runs(as_of, &evidence), &app.options.client.invocation);
-    let selected_run = selection.job.and_then(|name| runs.iter().find(|run| run.job.as_deref() == Some(&name)));
+    let selected_job = selection.job.as_deref();
+    let selected_run = selected_job.and_then(|name| runs.iter().find(|run| run.job.as_deref() == Some(name)));
     let at = selected_run.map(|run| run.scheduled_time).or(selection.at);
-    let mut explanation = snapshot.explain(as_of, at, &evidence).with_invocation(invocation);
+    // The link to a scheduled run has only its time, which later backfills share.
+    let selects_scheduled_run = selected_job.is_none() || selected_run.is_some_and(|run| run.request.is_none());
+    let explanation = match at {
+        Some(at) if selects_scheduled_run => snapshot.explain_scheduled(as_of, at, &evidence),
+        _ => snapshot.explain(as_of, at, &evidence),
+    };
+    let mut explanation = explanation.with_invocation(invocation);
     if let Some(run) =
         selected_run.filter(|run| explanation.run.as_ref().is_none_or(|explained| explained.job != run.job))
     {

@@ -10,10 +10,23 @@ use crate::model::{Adoption, Reason, StoredHistory, WallTime, earlier_of, later_
 use crate::plan::RunId;
 use crate::reconcile::unrecorded::unlisted_job_warning;
 
+/// Which run to explain for a time that has been backfilled.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RunOfTime {
+    Newest,
+    /// The scheduled run, if it is still known.
+    Scheduled,
+}
+
 impl CronJobSnapshot {
     /// Explains the run nearest to `at`, or else the newest scheduled one.
     pub(crate) fn explain(&self, as_of: AsOf, at: Option<WallTime>, evidence: &Evidence) -> Explanation {
         self.explain_within(as_of, at.map(|at| (at, at)), evidence)
+    }
+
+    /// Explains the scheduled run nearest to `at`, even if a backfill of its time is newer.
+    pub(crate) fn explain_scheduled(&self, as_of: AsOf, at: WallTime, evidence: &Evidence) -> Explanation {
+        self.explain_run(as_of, Some((at, at)), RunOfTime::Scheduled, evidence)
     }
 
     /// Explains one run in `period`: the newest that failed or was missed, or else the newest. Without a period, it
@@ -22,6 +35,16 @@ impl CronJobSnapshot {
         &self,
         as_of: AsOf,
         period: Option<(WallTime, WallTime)>,
+        evidence: &Evidence,
+    ) -> Explanation {
+        self.explain_run(as_of, period, RunOfTime::Newest, evidence)
+    }
+
+    fn explain_run(
+        &self,
+        as_of: AsOf,
+        period: Option<(WallTime, WallTime)>,
+        run_of_time: RunOfTime,
         evidence: &Evidence,
     ) -> Explanation {
         let analysis = Analysis::new(self, as_of, evidence);
@@ -36,6 +59,9 @@ impl CronJobSnapshot {
             if chosen.is_none() {
                 notes.push(analysis.not_scheduled(from, to));
                 chosen = analysis.nearest(&runs, from);
+            }
+            if run_of_time == RunOfTime::Newest {
+                chosen = chosen.map(|run| analysis.newest_of_time(&runs, run));
             }
         } else {
             chosen = runs.iter().find(|run| run.request.is_none()).or(runs.first()).cloned();
@@ -204,7 +230,7 @@ impl Analysis<'_> {
             (!is_exact_match, run.request.is_some(), !run.is_problem())
         };
         if let Some(listed) = runs.iter().filter_map(|run| self.part_within(run, from, to)).min_by_key(rank) {
-            return Some(self.newest_of_time(runs, listed));
+            return Some(listed);
         }
         let pending_runs = self.pending_runs.as_ref().ok()?;
         Some(self.infer(pending_runs, self.scheduled_in(from, to)?))

@@ -91,6 +91,36 @@ async fn the_page_has_the_output_behind_the_token_and_the_links_and_days_without
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_row_of_a_run_opens_that_run_after_its_time_has_been_backfilled() {
+    const AT: &str = "2026-03-01T08:00:00Z";
+    let cluster = Cluster::start().await;
+    let failed = json!({"at": AT, "result": "failed", "delay": 0, "duration": 9});
+    let skipped = json!({"at": AT, "result": "skipped", "reason": "Deadline"});
+    let cases = [("failed", failed, ">Failed<"), ("skipped", skipped, ">Skipped<")];
+    for (name, scheduled, _) in &cases {
+        let mut cronjob = cluster.add("shop", name, json!({})).await;
+        // The Job's name follows from the request's id and the time, and marks the run as a backfill.
+        let backfill = json!({"at": AT, "request": "first", "job": format!("{name}-bk5pn5k856"),
+            "result": "succeeded", "delay": 600, "duration": 5});
+        let history = json!({"v": 1, "uid": cronjob["metadata"]["uid"], "runs": [scheduled, backfill]});
+        cronjob["metadata"]["annotations"] = json!({"cronjob-controller.dev/history": history.to_string()});
+        cluster.store(&cronjob);
+    }
+    let served = cluster.dashboard(&["-A"]).synced().await;
+    for (name, _, outcome) in cases {
+        let path = format!("/cronjobs/batch/shop/{name}");
+        let mut links = between(&served.get(&path, 200).await, "data-row href=\"", "\"");
+        links.retain(|link| link.contains(AT));
+        assert_eq!(links.len(), 2, "{links:?}");
+        for link in links {
+            let page = served.get(&format!("{path}{}", link.replace("&#38;", "&")), 200).await;
+            let expected = if link.contains("job=") { ">Succeeded<" } else { outcome };
+            assert_shows(&between(&page, "<div id=\"run\">", "</div>")[0], &[expected]);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn explain_and_logs_have_the_output_and_the_links() {
     let cluster = Cluster::start().await;
     cluster.add_invoices().await;
