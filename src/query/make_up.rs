@@ -324,6 +324,7 @@ impl Analysis<'_> {
             return format!("The time {} has another run: {job}.", text::time(at, self.zone));
         }
         match other.request {
+            Some(_) if other.created() < run.created() => format!("It had already been run on request: {job}."),
             Some(_) => format!("It has been run on request since: {job}."),
             None => format!("A later run has taken its place: {job}."),
         }

@@ -100,6 +100,16 @@ fn a_failed_backfill_does_not_hide_a_pause_after_failures() {
 }
 
 #[test]
+fn explain_says_whether_a_requested_run_came_before_or_after_the_failed_job() {
+    let manual = json!({"at": at("09:10"), "request": "again", "job": "again", "result": "succeeded"});
+    for (delay_s, expected) in [(0, "It has been run on request since"), (1200, "It had already been run on request")] {
+        let failed = json!({"at": at("09:00"), "result": "failed", "delay": delay_s, "duration": 60});
+        let lines = lines(Case::ours().history(json!([failed, manual])).explain("09:30", "09:00"));
+        assert_eq!(count(&lines, expected), 1, "{lines:#?}");
+    }
+}
+
+#[test]
 fn with_missed_runs_all_only_a_run_for_the_same_time_makes_up_for_a_run() {
     let manual = json!({"at": at("08:20"), "request": "again", "job": "again", "result": "succeeded"});
     let advice =
