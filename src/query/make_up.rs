@@ -324,8 +324,8 @@ impl Analysis<'_> {
             return format!("The time {} has another run: {job}.", text::time(at, self.zone));
         }
         match other.request {
-            Some(_) if other.created() < run.created() => format!("It had already been run on request: {job}."),
-            Some(_) => format!("It has been run on request since: {job}."),
+            // That Job may be the older one, if `run` started late.
+            Some(_) => format!("It has been run on request: {job}."),
             None => format!("A later run has taken its place: {job}."),
         }
     }

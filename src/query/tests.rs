@@ -214,7 +214,7 @@ fn a_schedule_edit_is_suggested_only_for_a_miss_without_a_known_cause() {
 fn the_advice_to_raise_a_deadline_warns_that_it_can_repeat_a_triggered_run() {
     let missed = skipped("09:00", "09:00", "Deadline");
     let triggered = json!({"at": at("09:10"), "request": "again", "job": "again", "result": "succeeded"});
-    let cases = [(json!([missed]), "To run it now"), (json!([missed, triggered]), "It has been run on request since")];
+    let cases = [(json!([missed]), "To run it now"), (json!([missed, triggered]), "It has been run on request:")];
     for (runs, last_advice) in cases {
         let explanation = Case::ours().spec("startingDeadlineSeconds", 60).history(runs).explain("09:30", "09:00");
         let raise = explanation.advice.iter().find(|advice| advice.text.starts_with("Raise the starting deadline"));

@@ -100,12 +100,13 @@ fn a_failed_backfill_does_not_hide_a_pause_after_failures() {
 }
 
 #[test]
-fn explain_says_whether_a_requested_run_came_before_or_after_the_failed_job() {
+fn explain_names_a_manual_run_without_claiming_that_it_came_after_the_failed_job() {
     let manual = json!({"at": at("09:10"), "request": "again", "job": "again", "result": "succeeded"});
-    for (delay_s, expected) in [(0, "It has been run on request since"), (1200, "It had already been run on request")] {
+    // The failed Job was created before the manual one, after it, or at an unknown time.
+    for delay_s in [Some(0), Some(1200), None] {
         let failed = json!({"at": at("09:00"), "result": "failed", "delay": delay_s, "duration": 60});
         let lines = lines(Case::ours().history(json!([failed, manual])).explain("09:30", "09:00"));
-        assert_eq!(count(&lines, expected), 1, "{lines:#?}");
+        assert_eq!(count(&lines, "It has been run on request: Job again (Succeeded)."), 1, "{lines:#?}");
     }
 }
 

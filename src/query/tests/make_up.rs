@@ -123,7 +123,7 @@ fn an_upstream_is_triggered_only_if_no_run_of_it_releases_the_waiting_one() {
         (oom_killed(), "Unless one has started by then: trigger extract -n n"),
         (suspended().spec("startingDeadlineSeconds", 60), "Unless one has started by then: trigger extract -n n"),
         (suspended(), "starts by itself once the CronJob is resumed."),
-        (retried.spec("suspend", true), "It has been run on request since: Job by-hand (Running)."),
+        (retried.spec("suspend", true), "It has been run on request: Job by-hand (Running)."),
         (started(named("extract", stuck), "09:00", true), "(Running)."),
     ] {
         let snapshot = first_of(&[waiting("load", "extract"), upstream]);

@@ -82,7 +82,7 @@ fn a_stuck_run_that_a_user_has_made_up_for_is_not_to_be_started_again() {
         case.jobs[1]["metadata"]["annotations"] = json!({"cronjob.kubernetes.io/instantiate": "manual"});
         let advice = case.snapshot().explain(as_of("08:06"), Some(at("08:00")), &too_large()).advice;
         let triggers = advice.iter().any(|advice| advice.command.as_deref() == Some("trigger c -n n"));
-        let names_it = advice.iter().any(|advice| advice.text.contains("run on request since: Job by-hand"));
+        let names_it = advice.iter().any(|advice| advice.text.contains("run on request: Job by-hand"));
         assert_eq!((names_it, triggers), (is_made_up, !is_made_up), "{advice:#?}");
     }
 }
