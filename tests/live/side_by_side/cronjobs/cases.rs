@@ -100,7 +100,11 @@ fn alike() -> Vec<Case> {
         ),
         case("goes-alone", json!({})).edit(MID[1], Delete("Orphan")),
         case("goes-with-all", json!({})).edit(MID[1], Delete("Background")),
-        case("goes-last", json!({})).edit(MID[1], Delete("Foreground")),
+        // Without the finalizer, the garbage collector may remove the CronJob before a controller sees that its Job is gone.
+        case("goes-last", json!({}))
+            .edit(MID[0], Patch(json!({ "metadata": { "finalizers": ["example.com/hold"] } })))
+            .edit(MID[1], Delete("Foreground"))
+            .edit(MID[2], Patch(json!({ "metadata": { "finalizers": null } }))),
         case("long-ago", json!({ "schedule": "*/1 * * * *", "suspend": true }))
             .edit(20, PatchStatus(json!({ "status": { "lastScheduleTime": "<time -180>" } })))
             .edit(MID[1], Patch(json!({ "spec": { "suspend": false } }))),

@@ -49,13 +49,29 @@ pub(crate) fn status(cronjob: Option<&Value>, zero: i64) -> Vec<String> {
     lines
 }
 
-/// Whether `line` says that an active Job went missing which the same controller deleted. The real one decides on whatever its caches
-/// show, so it may find an entry of its older status without the Job; whether that happens hangs on milliseconds.
-pub(crate) fn misses_what_it_deleted(line: &str, all: &BTreeSet<String>) -> bool {
-    let Some(missing) = line.strip_prefix("event Normal MissingJob Active job went missing: ") else { return false };
-    let job = missing.split(' ').next().unwrap_or_default();
-    let deleted = format!("event Normal SuccessfulDelete Deleted job {job} ");
-    all.iter().any(|line| line.starts_with(&deleted))
+/// Whether `line` is an event in which the built-in controller overlooks that it has deleted a Job itself. `all` is its
+/// whole record of the CronJob.
+///
+/// A deletion changes both the Job and the CronJob's status, and either watch can trigger the next reconcile. If the
+/// watch of CronJobs is late, the Job is still listed as active. If the watch of Jobs is late, the Job is still cached.
+pub(crate) fn overlooks_own_deletion(line: &str, all: &BTreeSet<String>) -> bool {
+    for job in all.iter().filter_map(|other| deleted_job(other)) {
+        let stale_events = [
+            format!("event Normal MissingJob Active job went missing: {job} "),
+            format!("event Warning UnexpectedJob Saw a job that the controller did not create or forgot: {job} "),
+            format!("event Warning FailedDelete Deleted job: jobs.batch \"{job}\" not found "),
+        ];
+        if stale_events.iter().any(|event| line.starts_with(event)) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The Job that `line` names, if it is a `SuccessfulDelete` event.
+fn deleted_job(line: &str) -> Option<&str> {
+    let rest = line.strip_prefix("event Normal SuccessfulDelete Deleted job ")?;
+    rest.split(' ').next()
 }
 
 /// A text in which minutes near the start, as numbers or as instants, are counted from the start.
@@ -90,4 +106,26 @@ fn instant(text: &str, zero: i64) -> Option<(String, usize)> {
     let at = DateTime::<FixedOffset>::parse_from_rfc3339(&text[..length]).ok()?;
     let offset = at.timestamp() / 60 - zero;
     (offset.abs() < 1000).then(|| (format!("{offset:+} {}", &text[19..length]), length))
+}
+
+#[test]
+fn only_stale_events_about_a_job_that_the_controller_deleted_are_tolerated() {
+    let all = BTreeSet::from([
+        "event Normal SuccessfulDelete Deleted job a-+1 from cronjob-controller x1".to_owned(),
+        // Something else has deleted this Job.
+        "deleted a-+10".to_owned(),
+    ]);
+    let stale_events = [
+        "event Normal MissingJob Active job went missing: a-+1 from cronjob-controller",
+        "event Warning UnexpectedJob Saw a job that the controller did not create or forgot: a-+1 from cronjob-controller",
+        r#"event Warning FailedDelete Deleted job: jobs.batch "a-+1" not found from cronjob-controller x1"#,
+    ];
+    for line in stale_events {
+        assert!(overlooks_own_deletion(line, &all), "{line}");
+        let about_another_job = line.replace("a-+1", "a-+10");
+        assert!(!overlooks_own_deletion(&about_another_job, &all), "{about_another_job}");
+    }
+    let rejected =
+        r#"event Warning FailedDelete Deleted job: jobs.batch "a-+1" is forbidden from cronjob-controller x1"#;
+    assert!(!overlooks_own_deletion(rejected, &all));
 }

@@ -41,7 +41,7 @@ async fn differences_to_the_real_controller_are_those_of_the_rules() {
         tokio::join!(theirs.apply(case, edit), ours.apply(case, edit));
     }
     wait_until(&clock, start, END_S).await;
-    let mut verdict = Verdict::new(facts::misses_what_it_deleted);
+    let mut verdict = Verdict::new(facts::overlooks_own_deletion);
     for case in &cases {
         let (theirs, ours) = tokio::join!(theirs.record(case.name), ours.record(case.name));
         verdict.judge(case, &theirs, &ours);
