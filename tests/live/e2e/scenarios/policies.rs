@@ -1,7 +1,7 @@
 //! What happens to a run while an earlier one is still there.
 
 use anyhow::{Context, ensure};
-use chrono::{DateTime, TimeDelta, Utc};
+use chrono::{DateTime, Utc};
 use serde_json::{Value, json};
 
 use crate::e2e::cluster::Ending;
@@ -75,22 +75,20 @@ pub(crate) async fn replace_at_once(stage: &Stage) -> anyhow::Result<()> {
     let created = stage.create_suspended(object, before).await?;
     let mut old = job(stage.api, "old");
     old["metadata"]["ownerReferences"] = controlled_by(&created);
-    // It is active before it is there, so that the controller never sees it without.
-    let old = put_active(stage, &old).await?;
+    let old = stage.create_job(&old).await?;
+    // The controller warns of the Job only if it sees it before the status lists it. Waiting here fixes that order.
+    let unknown = stage.api.unknown("old", old["metadata"]["uid"].as_str().context("a uid")?);
+    stage.expect("c", Picture::last(before).jobs(["old"]).said([unknown.clone()])).await?;
+    put_active(stage, &old).await?;
     stage.resume("c").await?;
     let new = job_name("c", at);
-    let said = [stage.api.created(&stage.namespace, "c", &new), stage.api.deleted("old")];
-    let unknown = stage.api.unknown("old", old["metadata"]["uid"].as_str().context("a uid")?);
-    stage.until_true("the replacement", async || Ok(stage.exists(&stage.job_path(&new)).await?)).await?;
-    // Whether the controller saw the Job or the status first is left to chance: it may have asked about the Job.
-    let asked = stage.picture("c").await?.events.contains(&unknown);
-    let said = said.into_iter().chain(stage.api.replacing()).chain(asked.then_some(unknown));
+    let said = [unknown, stage.api.created(&stage.namespace, "c", &new), stage.api.deleted("old")];
+    let said = said.into_iter().chain(stage.api.replacing());
     stage.expect("c", Picture::last(at).running([new]).said(said)).await
 }
 
-/// Creates a Job and puts it into `status.active` of the CronJob `c`.
-async fn put_active(stage: &Stage, job: &Value) -> anyhow::Result<Value> {
-    let job = stage.create_job(job).await?;
+/// Puts a Job into `status.active` of the CronJob `c`.
+async fn put_active(stage: &Stage, job: &Value) -> anyhow::Result<()> {
     let metadata = &job["metadata"];
     let reference = json!({
         "apiVersion": stage.api.api_version, "kind": "Job", "namespace": stage.namespace,
@@ -98,6 +96,5 @@ async fn put_active(stage: &Stage, job: &Value) -> anyhow::Result<Value> {
     });
     let status = stage.patch_status("c", &json!({"active": [reference]})).await?;
     ensure!(status["status"]["active"][0]["uid"] == metadata["uid"], "{status}");
-    ensure!(stage.now() - stage.this_minute() < TimeDelta::minutes(1));
-    Ok(job)
+    Ok(())
 }
