@@ -219,3 +219,14 @@ async fn a_suspension_does_not_hide_the_link_of_the_failure_before_it() {
     cluster.store(&cronjob);
     assert_shows(&cluster.run("explain invoices", 0).0, &["Suspended", ERROR, &cluster.link(), "resume invoices"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failure_is_still_listed_after_a_later_run_has_succeeded() {
+    let cluster = Cluster::start().await;
+    let mut cronjob = cluster.add_invoices().await;
+    let next = cluster.due + TimeDelta::minutes(119);
+    cronjob["status"] = json!({"lastScheduleTime": next, "lastSuccessfulTime": next + TimeDelta::seconds(10)});
+    cluster.store(&cronjob);
+    let page = cluster.dashboard(&["-A"]).synced().await.until(PAGE, 200, "id=\"run\"").await;
+    assert_shows(&between(&page, "id=\"last-problem\"", "</p>")[0], &["Last problem:", "Failed"]);
+}
