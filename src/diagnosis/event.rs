@@ -119,7 +119,8 @@ impl StoredEvent {
             Some((_, why)) => why,
             None => self.message.as_str(),
         };
-        Some(Diagnosis { message: Some(text::head(why)), ..FailureKind::PodRejected.into() })
+        let message = text::policy_denial(&self.message).unwrap_or_else(|| text::head(why));
+        Some(Diagnosis { message: Some(message), ..FailureKind::PodRejected.into() })
     }
 
     /// Why Volcano's scheduler does not admit a PodGroup, if this event reports that. The reason is in a `Normal`

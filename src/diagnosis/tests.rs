@@ -256,3 +256,20 @@ fn a_deadline_names_what_the_job_was_waiting_for() {
     );
     assert_eq!(sentence(Some("DeadlineExceeded"), &[], &[]), "The Job exceeded its deadline");
 }
+
+#[test]
+fn a_denial_by_kyverno_keeps_the_policy_and_its_reason_but_not_the_name_of_the_pod() {
+    let owner =
+        "'validation error: Give each Pod an owner label. rule has-owner-label failed at path /metadata/labels/owner/'";
+    for (colon, reason) in [("", owner), (":", owner), ("", "'validation error: Root is forbidden: set runAsUser'")] {
+        let message = format!(
+            "Error creating: admission webhook \"validate.kyverno.svc-fail\" denied the request: \n\n\
+             resource Pod/warehouse-production/nightly-stock-report-29984736-k2x9w was blocked due to the following \
+             policies{colon} \n\nneeds-owner:\n  has-owner-label: {reason}\n"
+        );
+        assert_eq!(
+            sentence(None, &[], &[event("job", "FailedCreate", &message, 1)]),
+            format!("The Pod cannot be created: a policy blocked it: needs-owner: has-owner-label: {reason}")
+        );
+    }
+}

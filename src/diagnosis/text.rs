@@ -63,6 +63,13 @@ pub(super) fn missing_object(message: &str) -> Option<Diagnosis> {
     missing(kind, name)
 }
 
+/// Why Kyverno has denied a Pod, if `message` reports that. Its message names the webhook and the Pod before the
+/// policies, which would leave no space for their reasons.
+pub(super) fn policy_denial(message: &str) -> Option<Box<str>> {
+    let (_, policies) = message.split_once("the following policies")?;
+    Some(head(&format!("a policy blocked it: {}", policies.trim_start_matches(':'))))
+}
+
 /// Recognizes the evictions by the kubelet that need their own advice: for one of the Pod's own limits, or for a
 /// shortage on the node.
 pub(super) fn eviction_detail(message: &str) -> Option<CauseDetail> {
