@@ -42,6 +42,13 @@ impl<'a> Steps<'a> {
     }
 }
 
+fn may_share_cause(one: &Run, other: &Run) -> bool {
+    match (one.cause_kind(), other.cause_kind()) {
+        (Some(kind), Some(other_kind)) => kind == other_kind,
+        _ => true,
+    }
+}
+
 impl Analysis<'_> {
     /// The steps for a CronJob with this `health`, of which the run `explained` is being explained.
     pub(super) fn steps(&self, health: Health, explained: Option<&Run>) -> Steps<'_> {
@@ -52,10 +59,11 @@ impl Analysis<'_> {
         let blocker = explained.and_then(|run| self.blocker_of(run));
         let facts = self.facts(None);
         steps.unstarted = self.unstarted_jobs(blocker);
-        // A few restarts are usual. They are not if another run of the CronJob has got stuck or has failed.
-        let is_suspect =
-            explained.is_some_and(Run::is_problem) || self.running().any(|run| facts.is_in_crash_loop(run));
-        let keeps_crashing = |run: &Run| facts.is_in_crash_loop(run) || is_suspect && self.is_crashing(run);
+        // A few restarts are usual. They are not if another run has got stuck, or may have failed for the same cause.
+        let has_crash_loop = self.running().any(|run| facts.is_in_crash_loop(run));
+        let problem = explained.filter(|run| run.is_problem());
+        let is_suspect = |run: &Run| has_crash_loop || problem.is_some_and(|problem| may_share_cause(problem, run));
+        let keeps_crashing = |run: &Run| facts.is_in_crash_loop(run) || is_suspect(run) && self.is_crashing(run);
         steps.crashing = self.running().filter(|run| !steps.deletes(run) && keeps_crashing(run)).collect();
 
         // The advice on the explained run already says what to change, unless the CronJob has been corrected.

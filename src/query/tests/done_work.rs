@@ -90,3 +90,19 @@ fn a_crashing_volcano_job_does_not_take_the_place_of_an_earlier_run() {
     let alone = with_volcano_jobs(Case::built_in().last_success("07:05"), &[running("08:00")]);
     assert_eq!(count(&lines(alone.explain(as_of("08:03"), None, &evidence)), "delete job"), 0);
 }
+
+#[test]
+fn one_restart_of_a_volcano_container_is_not_suspect_after_a_failure_of_another_kind() {
+    let work = json!({"name": "work", "restartCount": 1, "lastState": exited(1, "08:02"),
+        "state": {"waiting": {"reason": "CrashLoopBackOff"}}});
+    let evidence = with_pods(&[("08:00", json!({"phase": "Running", "containerStatuses": [work]}))]);
+    for (earlier_cause, is_suspect) in [("Evicted", false), ("Error", true), ("JobFailed", true)] {
+        let history = json!({"v": 1, "uid": "u", "runs": [{"at": at("07:00"), "result": "failed", "cause": 0}],
+            "causes": [{"kind": earlier_cause}]});
+        let case = Case::run_by(FIELD_MANAGER).annotated("history", &history.to_string());
+        let snapshot = with_volcano_jobs(case, &[("08:00", json!({"state": {"phase": "Running"}, "running": 1}))]);
+        let lines = lines(snapshot.explain(as_of("08:03"), Some(at("07:00")), &evidence));
+        let found = ["may never end", "delete job", "taken its place"].map(|part| count(&lines, part) > 0);
+        assert_eq!(found, [is_suspect, is_suspect, !is_suspect], "{earlier_cause}: {lines:#?}");
+    }
+}
