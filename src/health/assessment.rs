@@ -24,6 +24,8 @@ pub(crate) struct HealthReason {
     pub(crate) began: WallTime,
     /// For the failure of a backfill, when its Job was created.
     pub(crate) backfilled_at: Option<WallTime>,
+    /// Whether the failed run started late, after a manual run or a backfill had succeeded for its time.
+    pub(crate) is_after_success: bool,
     /// Whether the receivers know only of a backfill's problem, so that this one must not wait for a reminder.
     pub(super) is_first_beside_backfill: bool,
     /// Whether the problem is gone, and is listed only because it has been recurring.
@@ -112,6 +114,7 @@ impl HealthReason {
             job: None,
             began: at,
             backfilled_at: None,
+            is_after_success: false,
             is_first_beside_backfill: false,
             is_over: false,
             is_acknowledged: false,

@@ -3,16 +3,18 @@
 //!
 //! - It does no I/O and reads no clock.
 //! - It states what is true now. Runs count in the order of their scheduled times, no matter when their results arrive.
-//!   The exception is a failed backfill.
+//!   The exceptions are a failed backfill, and a scheduled run that starts after a success and fails.
 //! - Only [`advance`] turns an assessment into notifications.
 //!
 //! Begin with [`assess`]. It calls methods of [`Facts`], which are grouped by topic: `stop` (suspensions and pauses),
 //! `starts` (runs that do not start), `progress` (Jobs that do not end), `stranded` (Jobs without a controller),
-//! `results` (failed and missed runs), `backfills` (their failures) and `owed` (the annotation `succeed-within`).
+//! `results` (failed and missed runs), `backfills` and `late_runs` (the two exceptions) and `owed` (the annotation
+//! `succeed-within`).
 
 mod assessment;
 mod backfills;
 mod incident;
+mod late_runs;
 mod owed;
 mod progress;
 mod queues;
@@ -100,7 +102,7 @@ pub(crate) fn assess(facts: &Facts<'_>) -> Assessment {
     let problems = facts.problems(stuck.as_ref(), &stop);
 
     let clock = facts.success_clock(&stop);
-    let why_behind = problems.iter().find(|problem| problem.backfilled_at.is_none());
+    let why_behind = problems.iter().find(|problem| problem.backfilled_at.is_none() && !problem.is_after_success);
     let behind = facts.behind(clock.as_ref(), why_behind, &stop, &mut timer);
 
     let problem = facts.condition_state(problems, incident.problem.as_ref(), &stop, &mut timer);

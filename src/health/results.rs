@@ -29,8 +29,9 @@ impl Facts<'_> {
     /// a range of skips can contain a manual run. Among Jobs that were created in the same second, the successes count
     /// as the newer ones, because they repair the others.
     pub(super) fn results(&self) -> impl Iterator<Item = &Run> {
+        let is_problem = |run: &Run| run.is_problem() && !self.is_called_off(run);
         let mut runs: Vec<&Run> =
-            self.runs.iter().filter(|run| run.outcome == RunOutcome::Succeeded || run.is_problem()).collect();
+            self.runs.iter().filter(|run| run.outcome == RunOutcome::Succeeded || is_problem(run)).collect();
         runs.sort_by_key(|run| std::cmp::Reverse((run.last_time(), run.outcome == RunOutcome::Succeeded)));
         runs.into_iter()
     }
@@ -87,6 +88,9 @@ impl Facts<'_> {
         }
         if reasons.is_empty() {
             reasons.extend(self.failing_by_status());
+        }
+        if reasons.iter().all(|reason| reason.health != Health::Failing) {
+            reasons.extend(self.failure_after_success());
         }
         if let Some(backfill) = self.failed_backfill() {
             let mut of_runs = reasons.split_off(general_reasons);
@@ -332,17 +336,19 @@ impl Facts<'_> {
     ) -> Option<String> {
         let mut since = stored.run.at;
         if self.is_backfill(&stored.run) {
-            since = self.creation_of_backfill(stored);
-            if self.successes().any(|run| run.has_done_since(stored.run.at, since)) {
+            let backfill = self.stored_backfill(stored);
+            if self.successes().any(|run| run.has_done_since(backfill.at, backfill.created)) {
                 return None;
             }
+            since = backfill.ended;
         }
+        let came_first = |run: &&Run| last_problem.is_some_and(|problem| run.has_succeeded_before(problem));
         let counts = |run: &&Run| run.outcome == RunOutcome::Succeeded && run.scheduled_time >= since;
-        let streak: Vec<_> = self.results().take_while(counts).collect();
+        let streak: Vec<_> = self.results().filter(|run| !came_first(run)).take_while(counts).collect();
         if streak.len() >= stored.needs.into() {
             return None;
         }
-        let repaired_at = streak.iter().map(|run| run.ended().unwrap_or(run.created())).min();
+        let repaired_at = streak.iter().map(|run| run.ended_or_created()).min();
         if repaired_at.is_some_and(|at| timer.has_passed(at + FLAPS_WITHIN)) {
             return None;
         }

@@ -7,7 +7,7 @@ use chrono::TimeDelta;
 use serde::Serialize;
 
 use crate::api::WireDiagnosis;
-use crate::model::{Diagnosis, Reason, RunKey, WallTime, unix_minutes};
+use crate::model::{Diagnosis, History, Reason, RunKey, WallTime, unix_minutes};
 
 /// The current state of a run, or its final result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -146,6 +146,18 @@ impl Run {
         if self.through.is_some() { key.request.is_none() && self.covers(key.at) } else { self.key().is_same(key) }
     }
 
+    /// Whether `history` has an entry for it. A Job, `lastFailure` and the last miss outlive that entry.
+    pub(crate) fn is_listed_in(&self, history: &History) -> bool {
+        if self.outcome == RunOutcome::Skipped {
+            return history.skipped_at(self.scheduled_time).is_some();
+        }
+        history.finished().any(|entry| self.is(&entry.key()))
+    }
+
+    pub(crate) fn was_deleted_unfinished(&self) -> bool {
+        self.reason.as_deref() == Some(Self::DELETED_UNFINISHED)
+    }
+
     pub(crate) fn was_deleted_stuck(&self) -> bool {
         self.reason.as_deref() == Some(Self::DELETED_STUCK)
     }
@@ -161,6 +173,17 @@ impl Run {
             return None;
         }
         Some(self.created() + TimeDelta::seconds(self.duration_seconds?.into()))
+    }
+
+    /// When its Job ended; its creation if that is unknown.
+    pub(crate) fn ended_or_created(&self) -> WallTime {
+        self.ended().unwrap_or(self.created())
+    }
+
+    /// Whether this is a success whose Job was created before that of `other`, and did not end after that one.
+    pub(crate) fn has_succeeded_before(&self, other: &Self) -> bool {
+        let is_first = self.created() < other.created() && self.ended_or_created() <= other.ended_or_created();
+        self.outcome == RunOutcome::Succeeded && is_first
     }
 
     /// Whether this is a success for the scheduled time `at` that did not precede a Job which was `created` then.

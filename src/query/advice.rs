@@ -385,7 +385,7 @@ impl Analysis<'_> {
             {
                 self.for_queue()
             }
-            (RunOutcome::Failed, _) if run.reason.as_deref() == Some(Run::DELETED_UNFINISHED) => {
+            (RunOutcome::Failed, _) if run.was_deleted_unfinished() => {
                 advise("Find out what deletes its running Jobs, such as a cleaner or a Git sync that prunes them.")
             }
             (RunOutcome::Failed, _) if has_no_logs(run) || run.was_deleted_stuck() => return None,

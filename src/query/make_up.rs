@@ -303,7 +303,7 @@ impl Analysis<'_> {
                 let (times, their) = if from == to { ("this time", "its") } else { ("these times", "their") };
                 let mut text = format!("{backfill} only {times}, and add the variables of {their} request with --env");
                 // A failed Job and `lastFailure` outlive the entry of their repair.
-                if !is_to_be_deleted && !self.history().finished().any(|entry| run.is(&entry.key())) {
+                if !is_to_be_deleted && !run.is_listed_in(self.history()) {
                     text += ", unless that has been done";
                 }
                 suggest(text, self.backfill(from, to))
@@ -320,14 +320,17 @@ impl Analysis<'_> {
         if other == run {
             return format!("The run has not ended: {job}.");
         }
-        if let Work::Time(at) | Work::Backfill(at) = self.work_of(run) {
-            return format!("The time {} has another run: {job}.", text::time(at, self.zone));
+        let mut sentence = if let Work::Time(at) | Work::Backfill(at) = self.work_of(run) {
+            format!("The time {} has another run: {job}.", text::time(at, self.zone))
+        } else if other.request.is_some() {
+            format!("It has been run on request: {job}.")
+        } else {
+            format!("A later run has taken its place: {job}.")
+        };
+        if run.request.is_none() && other.request.is_some() && other.has_succeeded_before(run) {
+            sentence += " That run came first, and may have done the work.";
         }
-        match other.request {
-            // That Job may be the older one, if `run` started late.
-            Some(_) => format!("It has been run on request: {job}."),
-            None => format!("A later run has taken its place: {job}."),
-        }
+        sentence
     }
 
     fn describe_due_run(&self, at: WallTime, awaits: DueRunAwaits) -> String {

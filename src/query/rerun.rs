@@ -44,11 +44,14 @@ pub(crate) enum Hindrance {
     Running,
     /// The CronJob of this name has not succeeded for the run.
     Upstream(Arc<str>),
+    /// A manual run or a backfill had succeeded before the run started, and may have done its work.
+    RequestCameFirst,
 }
 
+/// The newest failure or miss. One whose work an earlier success may have done does not displace another.
 fn newest_failure<'a>(reasons: impl Iterator<Item = &'a HealthReason>) -> Option<&'a HealthReason> {
-    let reasons = reasons.filter(|reason| !reason.is_over);
-    reasons.filter(|reason| matches!(reason.health, Health::Failing | Health::Missed)).max_by_key(|reason| reason.began)
+    let reasons = reasons.filter(|reason| !reason.is_over && matches!(reason.health, Health::Failing | Health::Missed));
+    reasons.max_by_key(|reason| (!reason.is_after_success, reason.began))
 }
 
 impl CronJobSnapshot {
@@ -101,6 +104,7 @@ impl Analysis<'_> {
     fn hindrance(&self, assessment: &Assessment, reason: &HealthReason) -> Option<Hindrance> {
         let cause = reason.job.as_ref().and_then(|run| run.cause.as_ref());
         let stop = assessment.stop.as_ref().map(|stop| stop.health);
+        let is_awaited = |name: &&Arc<str>| !self.has_upstream_succeeded(name, reason.run.at);
         if cause.is_some_and(Diagnosis::may_have_done_work) {
             Some(Hindrance::MayBeDone)
         } else if stop == Some(Health::Suspended) {
@@ -113,9 +117,10 @@ impl Analysis<'_> {
             Some(Hindrance::Excluded)
         } else if self.running().next().is_some() {
             Some(Hindrance::Running)
+        } else if let Some(name) = self.snapshot.after().iter().find(is_awaited) {
+            Some(Hindrance::Upstream(name.clone()))
         } else {
-            let awaited = self.snapshot.after().iter().find(|name| !self.has_upstream_succeeded(name, reason.run.at));
-            awaited.cloned().map(Hindrance::Upstream)
+            reason.is_after_success.then_some(Hindrance::RequestCameFirst)
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod backfills;
 mod done_work;
+mod late_runs;
 mod make_up;
 mod recordings;
 mod recoveries;

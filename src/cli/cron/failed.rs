@@ -198,6 +198,10 @@ fn advice(session: &Session, snapshot: &CronJobSnapshot, hindrance: &Hindrance) 
         Hindrance::Upstream(name) => {
             format!("it runs after {name}, which has not succeeded yet. After that, run `{again}`")
         }
+        Hindrance::RequestCameFirst => format!(
+            "a requested run succeeded before the failed one, and may have done its work; see `{}`",
+            command("explain")
+        ),
     }
 }
 

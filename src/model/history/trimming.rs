@@ -66,6 +66,12 @@ impl History {
         }
     }
 
+    /// Whether `time` is later than the end of every entry that was dropped.
+    pub(crate) fn is_after_trimmed_ends(&self, time: WallTime) -> bool {
+        let ends = self.known_trimmed_ends();
+        Some(time) > ends.scheduled.max(ends.requested)
+    }
+
     /// Returns `trimmed_ends`, or an estimate for a history of release 0.4.0 or earlier, which lacks that field. The
     /// entries that such a release dropped had ended before the oldest remaining one.
     fn known_trimmed_ends(&self) -> TrimmedEnds {

@@ -30,7 +30,7 @@ impl Scene {
         Self::after_run(daily(json!({})), "Complete").await
     }
 
-    async fn request(&self, id: &str, value: &str) {
+    pub(super) async fn request(&self, id: &str, value: &str) {
         self.api.annotate(&self.world, json!({format!("cronjob-controller.dev/run.{id}"): value})).await;
     }
 
@@ -66,13 +66,13 @@ impl Scene {
     }
 
     /// The scheduled time and the request of the run that the last `recovered` names.
-    fn recovered_by(&self) -> (String, Value) {
+    pub(super) fn recovered_by(&self) -> (String, Value) {
         let events = self.bodies("cloudevents");
         let data = &events.iter().rfind(|event| event["data"]["kind"] == "recovered").unwrap()["data"];
         (data["scheduledTime"].as_str().unwrap().to_owned(), data["request"].clone())
     }
 
-    fn lists_failure(&self) -> bool {
+    pub(super) fn lists_failure(&self) -> bool {
         self.api.history(&self.world)["runs"].as_array().unwrap().iter().any(|run| run["result"] == "failed")
     }
 }
@@ -299,5 +299,85 @@ async fn a_backfill_that_goes_on_failing_between_scheduled_successes_flaps() {
     }
     scene.expect("08:29:50", "Healthy").await;
     assert_eq!(scene.chat(), ["failed", "recovered", "failed", "recovered"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_that_outlasts_a_scheduled_success_is_reported_when_it_fails() {
+    for is_stuck in [false, true] {
+        let scene = Scene::after_run(BATCH.cronjob("0,10,20 8 * * *", "1h", json!({})), "Complete").await;
+        scene.request("slow", &format!("{BAD_DAY}..{BAD_DAY}")).await;
+        let (backfill, _) = scene.unfinished_jobs().await.remove(0);
+        if is_stuck {
+            create_pod(&scene.world, BATCH, "Pending", no_image()).await;
+        }
+        scene.until("08:10:05").await;
+        let (scheduled, _) = scene.unfinished_jobs().await.remove(0);
+        scene.world.finish("default", &scheduled, "Complete").await;
+        scene.until("08:12:00").await;
+        scene.world.finish("default", &backfill, "Failed").await;
+
+        scene.expect("08:20:05", "Failing").await;
+        let problem = if is_stuck { "is stuck" } else { "failed" };
+        assert_eq!(scene.chat(), [problem]);
+        scene.end_jobs(Jobs::Kept, |_| false).await;
+        scene.expect("08:22:00", "Healthy").await;
+        assert_eq!(scene.chat(), [problem, "recovered"]);
+        assert_eq!(scene.recovered_by(), (today("08:20:00"), Value::Null));
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_backfill_that_fails_after_a_second_one_has_done_its_time_raises_no_alarm() {
+    let scene = Scene::after_success().await;
+    scene.request("slow", &day(3)).await;
+    let (slow, _) = scene.unfinished_jobs().await.remove(0);
+    scene.until("08:02:00").await;
+    scene.request("second", &day(3)).await;
+    let (second, _) = scene.unfinished_jobs().await.into_iter().find(|(name, _)| *name != slow).unwrap();
+    scene.world.finish("default", &second, "Complete").await;
+    scene.until("08:05:00").await;
+    scene.world.finish("default", &slow, "Failed").await;
+    scene.expect("08:10:00", "Healthy").await;
+    assert_eq!(scene.chat(), NOTHING);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn calling_a_backfill_off_raises_no_alarm_whether_or_not_a_later_time_has_succeeded() {
+    let never_run = Scene::without_jobs(Mode::Adopted, BATCH, BATCH.cronjob("0 7 * * *", "1h", json!({}))).await;
+    check_calling_off(never_run).await;
+    check_calling_off(Scene::after_success().await).await;
+}
+
+async fn check_calling_off(scene: Scene) {
+    scene.until("08:01:00").await;
+    scene.request("off", "2026-02-01..2026-02-03").await;
+    scene.until("08:01:30").await;
+    scene.api.annotate(&scene.world, json!({"cronjob-controller.dev/run.off": null})).await;
+    for (name, _) in scene.unfinished_jobs().await {
+        scene.world.delete(BATCH.jobs(), "default", &name).await;
+        scene.world.pass(Duration::from_secs(1)).await;
+    }
+    scene.expect("08:10:00", "Healthy").await;
+    assert_eq!((scene.chat(), scene.counts().await[1]), (vec![], 3));
+
+    scene.backfill("control", &day(4), Jobs::Kept, |_| true).await;
+    scene.expect("08:15:00", "Failing").await;
+    assert_eq!(scene.chat(), ["failed"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stuck_backfill_that_is_deleted_has_failed() {
+    let scene = Scene::after_run(daily(json!({"successfulJobsHistoryLimit": 0})), "Complete").await;
+    scene.request("first", &day(3)).await;
+    create_pod(&scene.world, BATCH, "Pending", no_image()).await;
+    scene.expect("08:03:00", "Blocked").await;
+    let (stuck, _) = scene.unfinished_jobs().await.remove(0);
+    scene.world.delete(BATCH.jobs(), "default", &stuck).await;
+    scene.expect("08:10:00", "Failing").await;
+    assert_eq!(scene.chat(), ["is stuck"]);
     scene.end().await;
 }

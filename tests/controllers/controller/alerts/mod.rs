@@ -21,6 +21,7 @@ mod intent;
 mod lapse_messages;
 mod lapses;
 mod late_logs;
+mod late_runs;
 mod logs;
 mod masking;
 mod queues;
