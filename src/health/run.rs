@@ -135,6 +135,11 @@ impl Run {
         (unix_minutes(self.scheduled_time)..=unix_minutes(self.last_time())).contains(&unix_minutes(at))
     }
 
+    /// The run of the time `at` within this range.
+    pub(crate) fn only_at(&self, at: WallTime) -> Self {
+        Self { scheduled_time: at, through: None, count: 1, count_is_lower_bound: false, ..self.clone() }
+    }
+
     /// The key of the run. A range has the key of its last run.
     pub(crate) fn key(&self) -> RunKey {
         let job = if self.request.is_some() { self.job.clone() } else { None };

@@ -38,7 +38,7 @@ pub(crate) use self::exclusions::{ExcludedDays, Exclusions};
 use self::list::entries;
 pub(crate) use self::load::starts_per_minute;
 pub(crate) use self::object::CronJobObject;
-pub(crate) use self::pending_runs::{Budget, PendingRuns, Rejection};
+pub(crate) use self::pending_runs::{Budget, MAX_BACKFILL_RUNS, PendingRuns, Rejection};
 pub(crate) use self::policy::{Dst, Jitter, MissedRuns, RunPolicy};
 pub(crate) use self::pool::{Pool, QueuePosition};
 use self::problem::quoted;

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-pub(crate) use self::requests::Rejection;
+pub(crate) use self::requests::{MAX_BACKFILL_RUNS, Rejection};
 pub(crate) use self::search::Budget;
 use super::{CronJobObject, Exclusions, Jitter, MissedRuns, RunPolicy, Times};
 use crate::model::{CronJob, Cutoff, Reason, WallTime, unix_minutes};

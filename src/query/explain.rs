@@ -264,7 +264,7 @@ impl Analysis<'_> {
     fn one_of(&self, range: &Run, at: WallTime) -> Run {
         match &self.pending_runs {
             Ok(pending_runs) if !self.recorded.contains(range) => self.infer(pending_runs, at),
-            _ => Run { scheduled_time: at, through: None, count: 1, count_is_lower_bound: false, ..range.clone() },
+            _ => range.only_at(at),
         }
     }
 

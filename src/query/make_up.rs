@@ -12,7 +12,7 @@ use super::analysis::Analysis;
 use super::steps::Steps;
 use super::{Advice, Controller, Run, RunOutcome, RunSource, text};
 use crate::model::{Diagnosis, Policy, WallTime};
-use crate::plan::{Budget, MissedRuns, RunId, UserTime};
+use crate::plan::{Budget, MAX_BACKFILL_RUNS, RunId, UserTime};
 
 /// What a run was meant to do. Runs with equal work are made up for once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,11 +68,30 @@ pub(super) enum Rival<'a> {
     Request(&'a str),
 }
 
+/// Whether one backfill may make up for both runs. That of an active run is needed only if the user deletes its Job. A
+/// range may have as many times as a backfill takes.
+fn can_share_command(one: &Run, other: &Run) -> bool {
+    let is_active = |run: &Run| run.outcome == RunOutcome::Running;
+    let has_range = one.through.is_some() || other.through.is_some();
+    one.request == other.request && is_active(one) == is_active(other) && !has_range
+}
+
+fn may_have_done_work(run: &Run) -> bool {
+    run.cause.as_ref().is_some_and(Diagnosis::may_have_done_work)
+}
+
 impl Analysis<'_> {
-    /// How to make up for the `explained` run if it has a problem, and for the runs whose Jobs cannot start.
+    /// How to make up for the `explained` run if it has a problem, for the runs whose Jobs cannot start, and for the
+    /// [lost times](Self::lost_times) that still need a backfill.
     pub(super) fn for_lost_runs(&self, explained: Option<&Run>, steps: &Steps<'_>) -> Vec<Advice> {
+        let lost_times = self.lost_times();
         let mut runs = steps.unstarted_runs().to_vec();
-        runs.extend(explained.filter(|run| run.is_problem()));
+        if let Some(explained) = explained.filter(|run| run.is_problem()) {
+            // If it is a range that has been split, its last time stands for it.
+            let last_time = lost_times.iter().rfind(|lost| explained.through.is_some() && explained.is(&lost.key()));
+            runs.push(last_time.unwrap_or(explained));
+        }
+        runs.extend(lost_times.iter().filter(|run| matches!(self.make_up(run, steps), MakeUp::Backfill(..))));
         // The newest run stands for the others with the same work. `trigger` comes first, because under `Replace` it
         // would delete the Job of a backfill.
         runs.sort_by_cached_key(|run| (self.work_of(run), Reverse((run.scheduled_time, run.created()))));
@@ -81,14 +100,20 @@ impl Analysis<'_> {
         runs.retain(|run| !matches!(self.work_of(run), Work::Time(at) if seen.contains(&Work::Backfill(at))));
 
         let mut make_ups: Vec<(&Run, MakeUp<'_>)> = Vec::new();
+        let mut times_in_last = 0;
         for run in runs {
             let make_up = self.make_up(run, steps);
             let is_joined = match make_ups.last_mut() {
-                Some((first, range)) => first.request == run.request && self.extend_backfill(range, &make_up),
-                None => false,
+                Some((first, range)) if times_in_last < MAX_BACKFILL_RUNS && can_share_command(first, run) => {
+                    self.extend_backfill(range, &make_up)
+                }
+                _ => false,
             };
-            if !is_joined {
+            if is_joined {
+                times_in_last += 1;
+            } else {
                 make_ups.push((run, make_up));
+                times_in_last = 1;
             }
         }
         make_ups.iter().map(|(run, make_up)| self.describe_make_up(run, make_up)).collect()
@@ -121,7 +146,7 @@ impl Analysis<'_> {
     /// How the work of `run` gets done once the user has taken the `steps`.
     pub(super) fn make_up(&self, run: &Run, steps: &Steps<'_>) -> MakeUp<'_> {
         let work = self.work_of(run);
-        let may_be_done = run.cause.as_ref().is_some_and(Diagnosis::may_have_done_work);
+        let may_be_done = may_have_done_work(run);
         if matches!(work, Work::Manual(_)) {
             return if may_be_done { MakeUp::MayBeDone } else { MakeUp::RepeatCommand };
         }
@@ -135,6 +160,7 @@ impl Analysis<'_> {
         match work {
             _ if may_be_done => MakeUp::MayBeDone,
             Work::Range(from, to) => MakeUp::Backfill(from, to),
+            Work::Time(at) if self.may_have_backfilled(at) => MakeUp::MayBeDone,
             Work::Time(at) => MakeUp::Backfill(at, at),
             Work::Backfill(at) => MakeUp::RepeatBackfill(at, at),
             Work::Scheduled | Work::Manual(_) => self.make_up_scheduled(run, steps),
@@ -195,9 +221,10 @@ impl Analysis<'_> {
         run.request.is_some() && !RunId::is_backfill(&self.cronjob, &run.key())
     }
 
-    /// Whether each scheduled time has work of its own, which a later run does not do.
-    fn needs_every_time(&self) -> bool {
-        matches!(self.cronjob.policy().missed_runs, MissedRuns::All { .. })
+    /// Whether a backfill of the time `at` may have done its work, although it has failed.
+    fn may_have_backfilled(&self, at: WallTime) -> bool {
+        let mut failures = self.recorded.iter().filter(|run| run.outcome.is_failure() && run.covers(at));
+        failures.any(|run| may_have_done_work(run) && !self.is_manual(run))
     }
 
     /// Whether `other` has done or is doing the `work` of `run`.
@@ -293,10 +320,7 @@ impl Analysis<'_> {
             MakeUp::Trigger => suggest("To run it now", self.command("trigger")),
             MakeUp::Backfill(from, to) => {
                 let make_up = if is_to_be_deleted { "After the deletion, make up" } else { "To make up" };
-                let runs = if from == to { "this run" } else { "these runs" };
-                // Later runs soon push an earlier backfill out of the history.
-                let condition = if self.needs_every_time() { ", unless that has been done" } else { "" };
-                suggest(format!("{make_up} for {runs}{condition}"), self.backfill(from, to))
+                suggest(format!("{make_up} for {}", self.describe_lost_runs(from, to)), self.backfill(from, to))
             }
             MakeUp::RepeatBackfill(from, to) => {
                 let backfill = if is_to_be_deleted { "After the deletion, backfill" } else { "Backfill" };
@@ -313,6 +337,24 @@ impl Analysis<'_> {
                 advise(self.describe_repetition(repeat, run))
             }
         }
+    }
+
+    fn describe_lost_runs(&self, from: WallTime, to: WallTime) -> String {
+        if !self.needs_every_time() {
+            return if from == to { "this run" } else { "these runs" }.to_owned();
+        }
+        let [first, last] = [from, to].map(|at| text::time(at, self.zone));
+        let runs = if from == to { format!("the run of {first}") } else { format!("the runs from {first} to {last}") };
+        // Later runs soon push an earlier backfill out of the history.
+        let mut text = format!("{runs}, unless that has been done");
+        // Only the user knows whether the variables of a manual run have made it do that work.
+        let mut successes = self.recorded.iter().filter(|run| run.outcome == RunOutcome::Succeeded);
+        if let Some(manual) = successes.find(|run| run.scheduled_time >= from && self.is_manual(run))
+            && let Some(job) = &manual.job
+        {
+            text += &format!(" (the manual Job {job} has succeeded since)");
+        }
+        text
     }
 
     fn describe_other_run(&self, other: &Run, run: &Run) -> String {

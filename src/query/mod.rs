@@ -23,6 +23,7 @@ pub(crate) mod job_queue;
 mod links;
 mod log_end;
 pub(crate) mod logs;
+mod lost_times;
 mod make_up;
 mod neighbours;
 mod outputs;

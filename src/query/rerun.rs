@@ -35,6 +35,8 @@ pub(crate) enum Hindrance {
     OnlyManual,
     /// Only the backfill of this time has failed. A manual run would not do its work.
     OnlyBackfill(WallTime),
+    /// With `missed-runs: all`, each lost time needs a backfill. A manual run would only end the alert.
+    NeedsEveryTime,
     /// Only a sidecar kept the run from succeeding.
     MayBeDone,
     Suspended,
@@ -107,6 +109,8 @@ impl Analysis<'_> {
         let is_awaited = |name: &&Arc<str>| !self.has_upstream_succeeded(name, reason.run.at);
         if cause.is_some_and(Diagnosis::may_have_done_work) {
             Some(Hindrance::MayBeDone)
+        } else if self.needs_every_time() {
+            Some(Hindrance::NeedsEveryTime)
         } else if stop == Some(Health::Suspended) {
             Some(Hindrance::Suspended)
         } else if stop.is_some() || self.cronjob.is_paused_after_failures() {

@@ -5,6 +5,7 @@ mod backfills;
 mod done_work;
 mod late_runs;
 mod make_up;
+mod periods;
 mod recordings;
 mod recoveries;
 mod reruns;

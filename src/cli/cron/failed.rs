@@ -187,6 +187,9 @@ fn advice(session: &Session, snapshot: &CronJobSnapshot, hindrance: &Hindrance) 
             let explain = format!("explain {} --at {at}", snapshot.cronjob.arguments());
             format!("only a backfill is known to have failed; see `{}`", session.client.invocation.own(&explain))
         }
+        Hindrance::NeedsEveryTime => {
+            format!("it has missed-runs: all, so each lost time needs a backfill; see `{}`", command("explain"))
+        }
         Hindrance::MayBeDone => {
             format!("its main container had finished, so it may have done its work; see `{}`", command("explain"))
         }

@@ -8,7 +8,7 @@ use crate::model::WallTime;
 use crate::plan::{RunPolicy, UserTime};
 
 /// The largest number of scheduled times in one backfill.
-const MAX_BACKFILL_RUNS: usize = 1000;
+pub(crate) const MAX_BACKFILL_RUNS: usize = 1000;
 
 /// Why a backfill is not carried out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

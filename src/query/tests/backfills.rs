@@ -6,17 +6,17 @@ use super::*;
 use crate::plan::RunId;
 
 /// The entry of a run of the backfill `id`, whose Job was `created` at that time.
-fn backfilled(id: &str, time: &str, created: &str, result: &str) -> Value {
+pub(super) fn backfilled(id: &str, time: &str, created: &str, result: &str) -> Value {
     let job = RunId::Backfill(id.into(), at(time)).job_name(&Case::ours().snapshot().cronjob);
     let delay = (at(created) - at(time)).num_seconds();
     json!({"at": at(time), "request": id, "job": job, "result": result, "delay": delay, "duration": 5})
 }
 
-fn scheduled(time: &str, result: &str) -> Value {
+pub(super) fn scheduled(time: &str, result: &str) -> Value {
     json!({"at": at(time), "result": result, "delay": 0, "duration": 60})
 }
 
-fn backfill(from: &str, to: &str) -> String {
+pub(super) fn backfill(from: &str, to: &str) -> String {
     format!("backfill c -n n --from 2026-03-02T{from}:00Z --to 2026-03-02T{to}:00Z")
 }
 
@@ -115,11 +115,15 @@ fn with_missed_runs_all_only_a_run_for_the_same_time_makes_up_for_a_run() {
     let manual = json!({"at": at("08:20"), "request": "again", "job": "again", "result": "succeeded"});
     let advice =
         |runs: Value| lines(Case::ours().annotated("missed-runs", "all").history(runs).explain("08:50", "03:00"));
-    for lost in [scheduled("03:00", "failed"), skipped("02:00", "04:00", "Deadline")] {
-        let expected = format!("To make up for this run, unless that has been done: {}", backfill("03:00", "03:00"));
-        assert_eq!(advice(json!([lost, manual])).last(), Some(&expected));
+    for (lost, from, to, other_times) in [
+        (scheduled("03:00", "failed"), "03:00", "03:00", &[][..]),
+        (skipped("02:00", "04:00", "Deadline"), "02:00", "04:00", &["02:00", "04:00"][..]),
+    ] {
+        let lines = advice(json!([lost, manual]));
+        assert!(lines.last().unwrap().ends_with(&backfill(from, to)), "{lines:#?}");
         let lines = advice(json!([lost, backfilled("first", "03:00", "08:10", "succeeded")]));
-        assert_eq!(count(&lines, "backfill c"), 0, "{lines:#?}");
+        assert_eq!(count(&lines, "backfill c"), other_times.len(), "{lines:#?}");
+        assert!(other_times.iter().all(|time| count(&lines, &backfill(time, time)) == 1), "{lines:#?}");
     }
 }
 

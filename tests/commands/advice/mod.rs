@@ -2,13 +2,15 @@
 //! with a problem, does what the advice says, and counts which work has succeeded how often.
 //!
 //! `CRONJOB_ADVICE_BINARY` names another build whose commands to test. `CRONJOB_ADVICE_ROWS` selects the rows whose
-//! description has all of its words.
+//! description has all of its words. The rows of `periods` are a test of their own.
 
 mod cluster;
+mod periods;
 mod rows;
 mod user;
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::sync::Mutex;
 
 use serde_json::{Value, json};
@@ -23,8 +25,11 @@ const THREADS: usize = 8;
 #[test]
 #[ignore = "slow"]
 fn following_the_advice_does_each_piece_of_work_once_and_ends_healthy() {
+    play_all(Row::all(), play);
+}
+
+fn play_all<R: Copy + Debug + Send>(mut rows: Vec<R>, play: impl AsyncFn(R) -> Result<(), String> + Sync) {
     let words = std::env::var("CRONJOB_ADVICE_ROWS").unwrap_or_default();
-    let mut rows = Row::all();
     rows.retain(|row| words.split_whitespace().all(|word| format!("{row:?}").contains(word)));
     let count = rows.len();
     assert!(count > 0, "no row has the words {words:?}");
@@ -56,9 +61,7 @@ async fn play(row: Row) -> Result<(), String> {
         Ok(questions) => repair(row, &mut user, &questions).await,
         Err(error) => Err(format!("the problem could not be caused: {error}")),
     };
-    let result = result.map_err(|error| format!("{error}\n    {}", user.transcript.join("\n    ")));
-    user.cluster.end().await;
-    result
+    user.end(result).await
 }
 
 /// It succeeds at 07:50, and has its problem at 08:00. The next run is due at 08:10, and the one after it at 08:20.

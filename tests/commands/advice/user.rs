@@ -18,7 +18,7 @@ const STEP: Duration = Duration::from_millis(50);
 
 pub(super) struct User {
     pub(super) cluster: Cluster,
-    pub(super) transcript: Vec<String>,
+    transcript: Vec<String>,
     /// The command that requested the run, until it has been repeated.
     request: Option<String>,
     /// The flags of an `explain` that said to try again later.
@@ -29,6 +29,12 @@ pub(super) struct User {
 impl User {
     pub(super) fn new(cluster: Cluster) -> Self {
         Self { cluster, transcript: Vec::new(), request: None, postponed: None, deadline_advice: None }
+    }
+
+    /// Stops the cluster. If `result` is an error, adds all that the user has read and done.
+    pub(super) async fn end(self, result: Result<(), String>) -> Result<(), String> {
+        self.cluster.end().await;
+        result.map_err(|error| format!("{error}\n    {}", self.transcript.join("\n    ")))
     }
 
     pub(super) async fn request(&mut self, arguments: String) -> Result<(), String> {
@@ -81,6 +87,19 @@ impl User {
             }
         }
         Ok(explanation)
+    }
+
+    /// Runs `explain` with `flags`, and then only the first `backfill` of its advice, if there is one.
+    pub(super) async fn follow_first_backfill(&mut self, flags: &str) -> Result<(), String> {
+        let explanation: Value = self.run(&format!("explain task -o json{flags}")).await?.parse().unwrap();
+        for advice in explanation["advice"].as_array().unwrap() {
+            if let Some(command) = advice["command"].as_str()
+                && command.contains(" backfill ")
+            {
+                return self.paste(command, advice["text"].as_str().unwrap()).await;
+            }
+        }
+        Ok(())
     }
 
     async fn paste(&mut self, command: &str, sentence: &str) -> Result<(), String> {
