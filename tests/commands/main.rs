@@ -8,6 +8,7 @@ mod dashboard;
 mod deployment;
 mod doctor;
 mod explain;
+mod gitops;
 mod help;
 mod kubeconfig;
 mod kubectl;

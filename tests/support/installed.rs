@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::controlplane::ControlPlane;
 use super::kubelet::OUTCOME;
+use super::process::{binary, text};
 
 /// A Pod template whose Pods the stand-in kubelet ends with `outcome`.
 pub(crate) fn pod_template(outcome: &str) -> Value {
@@ -18,6 +19,31 @@ pub(crate) fn pod_template(outcome: &str) -> Value {
 }
 
 impl ControlPlane {
+    /// Runs kubectl with the arguments in `line`, which are separated by spaces.
+    pub(crate) fn ctl(&self, line: &str) -> String {
+        self.kubectl_ok(&line.split(' ').collect::<Vec<_>>())
+    }
+
+    pub(crate) fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.ctl(&format!("{line} -o json"))).unwrap()
+    }
+
+    /// Passes `object` to a kubectl command and returns the stored object.
+    pub(crate) fn send(&self, command: &str, object: &Value) -> Value {
+        let file = self.path("sent.json");
+        std::fs::write(&file, object.to_string()).unwrap();
+        self.json(&format!("{command} --validate=false -f {}", file.display()))
+    }
+
+    /// Runs one of our commands as the administrator, checks its exit code and returns all its output.
+    #[track_caller]
+    pub(crate) fn command(&self, code: i32, line: &str) -> String {
+        let output = binary().env("KUBECONFIG", self.admin_kubeconfig()).args(line.split(' ')).output().unwrap();
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{line}:\n{printed}");
+        printed
+    }
+
     /// Creates a `batch/v1` object in the namespace `default`. The server drops fields that it does not know.
     pub(crate) fn create_batch(&self, kind: &str, name: &str, spec: &Value) {
         let object = json!({"apiVersion": "batch/v1", "kind": kind, "metadata": {"name": name}, "spec": spec});

@@ -1,10 +1,9 @@
-//! Runs kubectl and our commands. Arguments are separated by spaces.
+//! The objects and assertions that these tests share.
 
 use serde_json::{Value, json};
 
 use crate::support::controlplane::ControlPlane;
 use crate::support::installed::pod_template;
-use crate::support::process::{binary, text};
 
 pub(crate) const NAMESPACE: &str = "cronjob-controller-system";
 pub(crate) const LABEL: &str = "cronjob-controller.dev/managed";
@@ -39,32 +38,8 @@ pub(crate) fn assert_has(output: &str, expected: &str) {
 }
 
 impl ControlPlane {
-    pub(crate) fn ctl(&self, line: &str) -> String {
-        self.kubectl_ok(&line.split(' ').collect::<Vec<_>>())
-    }
-
-    pub(crate) fn json(&self, line: &str) -> Value {
-        serde_json::from_str(&self.ctl(&format!("{line} -o json"))).unwrap()
-    }
-
     pub(crate) fn items(&self, what: &str) -> Vec<Value> {
         serde_json::from_value(self.json(&format!("get {what}"))["items"].take()).unwrap()
-    }
-
-    /// Passes `object` to a kubectl command and returns the stored object.
-    pub(crate) fn send(&self, command: &str, object: &Value) -> Value {
-        let file = self.path("sent.json");
-        std::fs::write(&file, object.to_string()).unwrap();
-        self.json(&format!("{command} --validate=false -f {}", file.display()))
-    }
-
-    /// Runs one of our commands as the administrator, checks its exit code and returns all its output.
-    #[track_caller]
-    pub(crate) fn command(&self, code: i32, line: &str) -> String {
-        let output = binary().env("KUBECONFIG", self.admin_kubeconfig()).args(line.split(' ')).output().unwrap();
-        let printed = text(&output.stdout) + &text(&output.stderr);
-        assert_eq!(output.status.code(), Some(code), "{line}:\n{printed}");
-        printed
     }
 
     pub(crate) fn minor_version(&self) -> u32 {

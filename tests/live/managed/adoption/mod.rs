@@ -1,7 +1,6 @@
 //! An adopted CronJob is no less safe than before: beside webhooks and other owners, and while the controller is down.
 
 mod admission;
-mod argo_cd;
 mod installed;
 mod namespaces;
 mod outage;

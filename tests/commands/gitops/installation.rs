@@ -2,10 +2,11 @@
 
 use serde_json::json;
 
-use super::installed::task;
-use crate::managed::cluster::{NAMESPACE, assert_has};
+use super::task;
+use crate::dashboard::served::assert_shows;
 use crate::support::controlplane::{ControlPlane, Options};
 
+const NAMESPACE: &str = "cronjob-controller-system";
 const TRACKING: &str = "argocd.argoproj.io/tracking-id=cron:apps/Deployment:cronjob-controller-system/controller";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -13,7 +14,7 @@ const TRACKING: &str = "argocd.argoproj.io/tracking-id=cron:apps/Deployment:cron
 async fn an_observer_under_argo_cd_is_advised_to_change_only_its_application() {
     let plane = ControlPlane::start(Options::without_accounts()).await;
     plane.ctl("create -f deploy/install-observe.yaml");
-    plane.send("create", &task("complete"));
+    plane.send("create", &task());
     let spec = json!({"holderIdentity": "leader_1_observer", "leaseDurationSeconds": 15, "renewTime": "9000-01-01T00:00:00.000000Z"});
     let metadata = json!({"name": "cronjob-controller", "namespace": NAMESPACE});
     let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec});
@@ -48,7 +49,7 @@ fn outputs_of_doctor_and_adopt(plane: &ControlPlane) -> [String; 2] {
 #[track_caller]
 fn assert_advises_helm(plane: &ControlPlane) {
     for output in outputs_of_doctor_and_adopt(plane) {
-        assert_has(&output, "Without Helm, apply deploy/install-managed.yaml");
+        assert_shows(&output, &["Without Helm, apply deploy/install-managed.yaml"]);
         assert!(!output.contains("Argo CD"), "{output}");
     }
 }
@@ -56,9 +57,7 @@ fn assert_advises_helm(plane: &ControlPlane) {
 #[track_caller]
 fn assert_advises_the_application(plane: &ControlPlane) {
     for output in outputs_of_doctor_and_adopt(plane) {
-        for expected in ["Argo CD Application", "cronJobs=marked and rbac.jobs=true", "overlays/managed"] {
-            assert_has(&output, expected);
-        }
+        assert_shows(&output, &["Argo CD Application", "cronJobs=marked and rbac.jobs=true", "overlays/managed"]);
         assert!(!output.to_lowercase().contains("helm") && !output.contains("install-managed.yaml"), "{output}");
     }
 }
