@@ -23,7 +23,9 @@ const TERRAFORM: &str = "HashiCorp";
 /// The annotation by which Argo CD recognizes its objects.
 const ARGO_CD_TRACKING: FieldPath = FieldPath(&["metadata", "annotations", "argocd.argoproj.io/tracking-id"]);
 /// The field manager of Flux's Kustomizations.
-const FLUX: &str = "kustomize-controller";
+const KUSTOMIZE_CONTROLLER: &str = "kustomize-controller";
+/// The field manager of Flux's HelmReleases, with or without server-side apply.
+const HELM_CONTROLLER: &str = "helm-controller";
 
 /// The path of a field in a CronJob, such as `["spec", "suspend"]`.
 #[derive(Clone, Copy, Debug)]
@@ -59,10 +61,12 @@ impl fmt::Display for FieldPath {
 }
 
 /// Another client that manages the CronJob and would revert a command's change.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ConflictingOwner {
-    /// A field manager that uses server-side apply.
+    /// A field manager that uses server-side apply, other than those of Flux, which always force it.
     Applier(String),
+    FluxKustomization,
+    FluxHelmRelease,
     Helm,
     Terraform,
     /// Client-side `kubectl apply`, whose `last-applied-configuration` annotation has another value for the field.
@@ -74,6 +78,18 @@ pub(crate) enum ConflictingOwner {
 }
 
 impl ConflictingOwner {
+    /// The client behind an entry of `managedFields`, if it is known to restore its fields.
+    fn of(entry: &Value) -> Option<Self> {
+        match manager(entry) {
+            KUSTOMIZE_CONTROLLER if is_applier(entry) => Some(Self::FluxKustomization),
+            HELM_CONTROLLER => Some(Self::FluxHelmRelease),
+            name if is_applier(entry) => Some(Self::Applier(name.to_owned())),
+            HELM => Some(Self::Helm),
+            TERRAFORM => Some(Self::Terraform),
+            _ => None,
+        }
+    }
+
     /// The text of a warning, without a final period. `effect` describes the consequence of reverting `field`.
     pub(crate) fn describe(&self, field: FieldPath, effect: &str) -> String {
         match self {
@@ -81,6 +97,13 @@ impl ConflictingOwner {
                 "{manager} has set {field} by server-side apply. An apply, upgrade or rollback with that field fails with a \
                  conflict or, if forced, {effect}"
             ),
+            Self::FluxKustomization => format!("a Kustomization sets {field}, so at its next interval Flux {effect}"),
+            // Without server-side apply, Helm also owns the fields that the API server has defaulted.
+            Self::FluxHelmRelease => {
+                format!(
+                    "if the chart sets {field}, Flux's next drift correction or upgrade of the HelmRelease {effect}"
+                )
+            }
             Self::Helm => format!("if the chart sets {field}, the next helm upgrade or rollback {effect}"),
             Self::Terraform => format!("Terraform restores {field}, so its next apply {effect}"),
             Self::LastApplied => {
@@ -97,33 +120,37 @@ pub(crate) struct FieldOwners<'a>(pub(crate) &'a Value);
 
 impl FieldOwners<'_> {
     /// The clients that would change `field` again if a command set it to `value`.
-    pub(crate) fn conflicting_owners(&self, field: FieldPath, value: &Value) -> Vec<ConflictingOwner> {
-        let previous = self.previous().remove(&field.to_string()).unwrap_or_default();
+    pub(crate) fn conflicting_owners(&self, field: FieldPath, value: &Value) -> BTreeSet<ConflictingOwner> {
+        // A manager can have two entries, one for its applies and one for its updates.
+        let mut displaced = self.previous().remove(&field.to_string()).unwrap_or_default();
+        for entry in self.entries().filter(|entry| field.is_in(entry)) {
+            displaced.remove(manager(entry));
+        }
         let disagrees = |entry: &Value| match field.is_in(entry) {
             true => field.of(self.0) != value,
             // This manager lost the field when an earlier command set the current value, so it disagrees with that
             // value. Any other value is assumed to restore the manager's own.
-            false => previous.contains(manager(entry)) && field.of(self.0) == value,
+            false => displaced.contains(manager(entry)) && field.of(self.0) == value,
         };
-        let conflicting_owner = |entry: &Value| match manager(entry) {
-            name if is_applier(entry) => disagrees(entry).then(|| ConflictingOwner::Applier(name.to_owned())),
-            HELM => disagrees(entry).then_some(ConflictingOwner::Helm),
-            TERRAFORM => Some(ConflictingOwner::Terraform),
-            _ => None,
-        };
-        let mut conflicting_owners: Vec<_> = self.entries().filter_map(conflicting_owner).collect();
+        let mut conflicting_owners = BTreeSet::new();
+        for entry in self.entries() {
+            let Some(owner) = ConflictingOwner::of(entry) else { continue };
+            if owner == ConflictingOwner::Terraform || disagrees(entry) {
+                conflicting_owners.insert(owner);
+            }
+        }
         let metadata = &self.0["metadata"];
         let applied: Option<Value> = metadata["annotations"][LAST_APPLIED].as_str().and_then(|text| text.parse().ok());
         if applied.is_some_and(|applied| ![&Value::Null, value].contains(&field.of(&applied))) {
-            conflicting_owners.push(ConflictingOwner::LastApplied);
+            conflicting_owners.insert(ConflictingOwner::LastApplied);
         }
         if self.is_reverted_by_replace(field, value) {
-            conflicting_owners.push(ConflictingOwner::Replacer);
+            conflicting_owners.insert(ConflictingOwner::Replacer);
         }
         let mut references = metadata["ownerReferences"].as_array().into_iter().flatten();
         if let Some(owner) = references.find(|owner| owner["controller"] == true) {
             let [kind, name] = ["kind", "name"].map(|key| owner[key].as_str().unwrap_or_default());
-            conflicting_owners.push(ConflictingOwner::Operator(format!("{kind}/{name}")));
+            conflicting_owners.insert(ConflictingOwner::Operator(format!("{kind}/{name}")));
         }
         conflicting_owners
     }
@@ -148,7 +175,8 @@ impl FieldOwners<'_> {
 
     /// Our labels and annotations that kubectl has set on an object of Flux, which removes them at its next apply.
     pub(crate) fn removed_by_flux(&self) -> Vec<&str> {
-        let Some(flux) = self.entries().find(|entry| is_applier(entry) && manager(entry) == FLUX) else {
+        let Some(flux) = self.entries().find(|entry| is_applier(entry) && manager(entry) == KUSTOMIZE_CONTROLLER)
+        else {
             return Vec::new();
         };
         let mut removed = Vec::new();
@@ -184,9 +212,7 @@ impl FieldOwners<'_> {
     pub(crate) fn record_previous_managers(&self, fields: &[FieldPath], mut patch: Value) -> Value {
         let mut previous = self.previous();
         for field in fields.iter().filter(|field| field.of(&patch) != field.of(self.0)) {
-            for entry in
-                self.entries().filter(|entry| field.is_in(entry) && (is_applier(entry) || manager(entry) == HELM))
-            {
+            for entry in self.entries().filter(|entry| field.is_in(entry) && needs_ownership(entry)) {
                 previous.entry(field.to_string()).or_default().insert(manager(entry).to_owned());
             }
         }
@@ -244,6 +270,11 @@ fn manager(entry: &Value) -> &str {
 
 fn is_applier(entry: &Value) -> bool {
     entry["operation"] == "Apply"
+}
+
+/// Whether the manager of `entry` must get a field back. Terraform restores the whole object, whatever it owns.
+fn needs_ownership(entry: &Value) -> bool {
+    ConflictingOwner::of(entry).is_some_and(|owner| owner != ConflictingOwner::Terraform)
 }
 
 /// Removes `path` from a field set, along with the parents that become empty, and returns whether it removed a key of

@@ -96,7 +96,8 @@ impl CronJobRecord {
             let manifest = match owner {
                 ConflictingOwner::Applier(manager) => format!("the manifest that {manager} applies"),
                 ConflictingOwner::Helm => "its chart".to_owned(),
-                ConflictingOwner::Replacer => "its manifest in Git".to_owned(),
+                ConflictingOwner::FluxHelmRelease => "its chart or its HelmRelease".to_owned(),
+                ConflictingOwner::FluxKustomization | ConflictingOwner::Replacer => "its manifest in Git".to_owned(),
                 _ => "the last applied manifest".to_owned(),
             };
             format!(
