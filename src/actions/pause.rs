@@ -76,6 +76,7 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
     }
     if object["metadata"]["annotations"][&until].is_string() {
         patch["metadata"]["annotations"][&until] = Value::Null;
+        warn_of_restored_pause(target, &object);
     }
     if cronjob.spec.suspend {
         patch["spec"]["suspend"] = false.into();
@@ -111,6 +112,18 @@ async fn patch_pause_fields(target: &mut Target<'_>, object: Value, patch: &Valu
             .for_each(|owner| target.warn(&owner.describe(field, effect)));
     }
     target.update(|live| FieldOwners(&live.json()).record_previous_managers(&fields, patch.clone())).await
+}
+
+/// Warns about each client that has set `pause-until` and would restore it, unless that time has passed.
+fn warn_of_restored_pause(target: &Target<'_>, object: &Value) {
+    if let Some(until) = target.cronjob().policy().pause_until
+        && until.resolve(target.snapshot.zone(target.as_of)) <= target.as_of.now
+    {
+        return;
+    }
+    for owner in FieldOwners(object).owners_against_removal(&target.client.field_manager, PAUSE_UNTIL) {
+        target.warn(&owner.describe(PAUSE_UNTIL, "pauses it again"));
+    }
 }
 
 /// Warns about each client that would revert the adoption of the CronJob. The built-in controller ignores

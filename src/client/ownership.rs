@@ -129,8 +129,8 @@ impl FieldOwners<'_> {
         let disagrees = |entry: &Value| match field.is_in(entry) {
             true => field.of(self.0) != value,
             // This manager lost the field when an earlier command set the current value, so it disagrees with that
-            // value. Any other value is assumed to restore the manager's own.
-            false => displaced.contains(manager(entry)) && field.of(self.0) == value,
+            // value and with a removal. Any other value is assumed to restore the manager's own.
+            false => displaced.contains(manager(entry)) && (field.of(self.0) == value || value.is_null()),
         };
         let mut conflicting_owners = BTreeSet::new();
         for entry in self.entries() {
@@ -153,6 +153,19 @@ impl FieldOwners<'_> {
             conflicting_owners.insert(ConflictingOwner::Operator(format!("{kind}/{name}")));
         }
         conflicting_owners
+    }
+
+    /// The clients that have set `field`, and would set it again if the command with the field manager `own` removed it.
+    pub(crate) fn owners_against_removal(&self, own: &str, field: FieldPath) -> BTreeSet<ConflictingOwner> {
+        let setters = Vec::from_iter(self.entries().filter(|entry| field.is_in(entry)).map(manager));
+        let mut owners = self.conflicting_owners(field, &Value::Null);
+        // These two conflict with any change, so they count here only if they have set the field.
+        owners.retain(|owner| match owner {
+            ConflictingOwner::Terraform => setters.contains(&TERRAFORM),
+            ConflictingOwner::Operator(_) => setters.iter().any(|name| *name != own && !is_kubectl(name)),
+            _ => true,
+        });
+        owners
     }
 
     pub(crate) fn is_synced_by_argo_cd(&self) -> bool {
@@ -185,7 +198,7 @@ impl FieldOwners<'_> {
             for key in keys.filter(|key| key.starts_with(PREFIX)) {
                 let owns =
                     |entry: &Value| entry["fieldsV1"]["f:metadata"][format!("f:{map}")][format!("f:{key}")].is_object();
-                if !owns(flux) && self.entries().any(|entry| manager(entry).starts_with("kubectl") && owns(entry)) {
+                if !owns(flux) && self.entries().any(|entry| is_kubectl(manager(entry)) && owns(entry)) {
                     removed.push(key.as_str());
                 }
             }
@@ -266,6 +279,10 @@ impl FieldOwners<'_> {
 
 fn manager(entry: &Value) -> &str {
     entry["manager"].as_str().unwrap_or_default()
+}
+
+fn is_kubectl(manager: &str) -> bool {
+    manager.starts_with("kubectl")
 }
 
 fn is_applier(entry: &Value) -> bool {

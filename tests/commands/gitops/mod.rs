@@ -3,6 +3,7 @@
 
 mod installation;
 mod owners;
+mod resume;
 
 use serde_json::{Value, json};
 

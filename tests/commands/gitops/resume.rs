@@ -1,0 +1,80 @@
+//! What `resume` warns of.
+
+use serde_json::{Value, json};
+
+use super::{
+    HELM_RELEASE, KUSTOMIZATION, UPDATING_HELM_RELEASE, adopted_task, assert_warns, plane_with_controller, recreate,
+};
+
+const PAUSE_UNTIL: &str = "cronjob-controller.dev/pause-until";
+const FUTURE: &str = "2099-01-01T00:00:00Z";
+const TERRAFORM: &str = "create --field-manager=HashiCorp";
+const OPERATOR: &str = "create --field-manager=backup-operator";
+const REPLACING_ARGO_CD: &str = "create --field-manager=argocd-controller";
+
+/// The kubectl command that plays each tool, and how a warning names the tool.
+const TOOLS: [(&str, &str); 9] = [
+    (KUSTOMIZATION, "a Kustomization sets"),
+    (HELM_RELEASE, "upgrade of the HelmRelease"),
+    (UPDATING_HELM_RELEASE, "upgrade of the HelmRelease"),
+    ("create --field-manager=helm", "the next helm upgrade"),
+    ("apply --server-side --field-manager=helm", "helm has set"),
+    ("apply", "the last applied manifest"),
+    (REPLACING_ARGO_CD, "Replace=true"),
+    (TERRAFORM, "Terraform restores"),
+    (OPERATOR, "its owner Backup/db"),
+];
+
+/// The adopted CronJob as `tool` creates it.
+fn manifest_of(tool: &str) -> Value {
+    let mut object = adopted_task();
+    let metadata = &mut object["metadata"];
+    if tool == OPERATOR {
+        metadata["ownerReferences"] =
+            json!([{"apiVersion": "example.com/v1", "kind": "Backup", "name": "db", "uid": "1", "controller": true}]);
+    } else if tool == REPLACING_ARGO_CD {
+        metadata["annotations"]["argocd.argoproj.io/tracking-id"] = "shop:batch/CronJob:default/task".into();
+    }
+    object
+}
+
+fn paused_manifest_of(tool: &str, until: &str) -> Value {
+    let mut object = manifest_of(tool);
+    object["metadata"]["annotations"][PAUSE_UNTIL] = until.into();
+    object
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
+async fn the_tool_that_restores_a_pause_until_is_named_unless_the_time_has_passed() {
+    let plane = plane_with_controller().await;
+    for (tool, warning) in TOOLS {
+        recreate(&plane, tool, &paused_manifest_of(tool, FUTURE));
+        assert_warns(&plane, "resume task", &[warning]);
+        let annotations = &plane.json("get cronjob task")["metadata"]["annotations"];
+        for key in [PAUSE_UNTIL, "cronjob-controller.dev/previous-managers"] {
+            assert!(annotations[key].is_null(), "{tool}: {annotations}");
+        }
+    }
+
+    // The manifest still has its pause after a command has taken the field over.
+    recreate(&plane, KUSTOMIZATION, &paused_manifest_of(KUSTOMIZATION, FUTURE));
+    assert_warns(&plane, "pause task --until 2h", &["Flux changes the pause"]);
+    assert_warns(&plane, "resume task", &["pause-until, so at its next interval Flux pauses it again"]);
+
+    recreate(&plane, KUSTOMIZATION, &paused_manifest_of(KUSTOMIZATION, "2020-01-01T00:00:00Z"));
+    assert_warns(&plane, "resume task", &[]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
+async fn a_pause_until_that_a_user_has_set_ends_without_a_warning() {
+    let plane = plane_with_controller().await;
+    for (tool, _) in TOOLS {
+        recreate(&plane, tool, &manifest_of(tool));
+        plane.command(0, "pause task --until 2h");
+        assert_warns(&plane, "resume task", &[]);
+        plane.ctl(&format!("annotate cronjob task {PAUSE_UNTIL}={FUTURE}"));
+        assert_warns(&plane, "resume task", &[]);
+    }
+}
