@@ -90,9 +90,11 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
         return Ok(());
     }
     patch_pause_fields(target, object, &patch, "pauses it again").await?;
+    // This uses the patch's response. In any later version, a controller may already have started the run.
+    let due_run = target.startable_run();
     target.restore_managers(&fields).await?;
     target.announce(&format!("resumed{}", next_run(target)));
-    if let Some(at) = target.startable_run() {
+    if let Some(at) = due_run {
         target.warn(&format!("the run scheduled for {at} is still due and starts now"));
     }
     Ok(())

@@ -1,10 +1,22 @@
 //! What `resume` warns of.
 
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use cronjob_controller::sandbox::server;
+use http::Method;
+use http_body_util::BodyExt;
+use kube::client::Body;
 use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio_util::task::TaskTracker;
 
 use super::{
     HELM_RELEASE, KUSTOMIZATION, UPDATING_HELM_RELEASE, adopted_task, assert_warns, plane_with_controller, recreate,
 };
+use crate::dashboard::served::assert_shows;
+use crate::support::controlplane::{ControlPlane, Options};
+use crate::support::request::request;
 
 const PAUSE_UNTIL: &str = "cronjob-controller.dev/pause-until";
 const FUTURE: &str = "2099-01-01T00:00:00Z";
@@ -77,4 +89,36 @@ async fn a_pause_until_that_a_user_has_set_ends_without_a_warning() {
         plane.ctl(&format!("annotate cronjob task {PAUSE_UNTIL}={FUTURE}"));
         assert_warns(&plane, "resume task", &[]);
     }
+}
+
+/// A proxy for the API server that plays a fast CronJob controller. After each patch, and before the response, it
+/// records the run for `due` as started.
+async fn start_run_after_patch(State((client, due)): State<(kube::Client, String)>, incoming: Request) -> Response {
+    let (parts, body) = incoming.into_parts();
+    let is_patch = parts.method == Method::PATCH;
+    let body = Body::from(body.collect().await.unwrap().to_bytes());
+    let (response, body) = client.send(Request::from_parts(parts, body)).await.unwrap().into_parts();
+    let body = body.collect_bytes().await.unwrap();
+    if is_patch {
+        let path = "/apis/batch/v1/namespaces/default/cronjobs/task/status";
+        request(&client, Method::PATCH, path, &json!({"status": {"lastScheduleTime": due}})).await.unwrap();
+    }
+    Response::from_parts(response, body.into())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
+async fn the_due_run_is_named_even_if_the_controller_starts_it_at_once() {
+    let plane = ControlPlane::start(Options::default()).await;
+    let (_, due) = plane.create_overdue_cronjob("task");
+    plane.command(0, "pause task");
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let kubeconfig = plane.path("proxy.kubeconfig");
+    std::fs::write(&kubeconfig, server::kubeconfig(listener.local_addr().unwrap())).unwrap();
+    let proxy = Router::new().fallback(start_run_after_patch).with_state((plane.client().await, due));
+    TaskTracker::new().spawn(async move { axum::serve(listener, proxy).await });
+
+    let output = plane.command(0, &format!("resume task --kubeconfig {}", kubeconfig.display()));
+    assert_shows(&output, &["task resumed", "is still due and starts now"]);
 }
