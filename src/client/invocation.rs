@@ -3,6 +3,9 @@
 use super::CronJobRecord;
 use crate::model::Flavor;
 
+/// Follows each advice to upgrade a Helm release. Not every GitOps tool can be detected, and not by every user.
+pub(crate) const UNDER_GITOPS: &str = "Under a GitOps tool, change the values in Git instead";
+
 /// How the user ran this program.
 #[derive(Clone, Debug)]
 pub(crate) struct Invocation {

@@ -18,7 +18,7 @@ mod second_controller;
 
 pub(crate) use calendar::{read_calendars, read_config_maps};
 pub(crate) use cronjobs::Purpose;
-pub(crate) use invocation::Invocation;
+pub(crate) use invocation::{Invocation, UNDER_GITOPS};
 pub(crate) use lease::{
     DEFAULT_LEASE, FIELD_MANAGER, HAND_BACK_SUFFIX, Leader, LeaseState, OBSERVER_SUFFIX, find_leader, lease_path,
     list_leases, read_leader, read_lease,

@@ -22,6 +22,8 @@ const HELM: &str = "helm";
 const TERRAFORM: &str = "HashiCorp";
 /// The annotation by which Argo CD recognizes its objects.
 const ARGO_CD_TRACKING: FieldPath = FieldPath(&["metadata", "annotations", "argocd.argoproj.io/tracking-id"]);
+/// The labels that Flux gives to the objects of a HelmRelease and of a Kustomization.
+const FLUX_LABELS: [&str; 2] = ["helm.toolkit.fluxcd.io/name", "kustomize.toolkit.fluxcd.io/name"];
 /// The field manager of Flux's Kustomizations.
 const KUSTOMIZE_CONTROLLER: &str = "kustomize-controller";
 /// The field manager of Flux's HelmReleases, with or without server-side apply.
@@ -170,6 +172,11 @@ impl FieldOwners<'_> {
 
     pub(crate) fn is_synced_by_argo_cd(&self) -> bool {
         ARGO_CD_TRACKING.of(self.0).is_string()
+    }
+
+    /// Whether Argo CD or Flux syncs the object.
+    pub(crate) fn is_synced_from_git(&self) -> bool {
+        self.is_synced_by_argo_cd() || FLUX_LABELS.iter().any(|label| self.0["metadata"]["labels"][label].is_string())
     }
 
     /// Whether Argo CD replaces the whole object. Each of its other ways to sync leaves a trace of an apply.

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::Workload;
 use crate::api::wire;
-use crate::client::{Client, DEFAULT_LEASE, Leader, collection, read_leader};
+use crate::client::{Client, DEFAULT_LEASE, Leader, UNDER_GITOPS, collection, read_leader};
 use crate::clock::Clock;
 use crate::model::{ApiFailure, Flavor, JOB_CONTROLLER_NAME, ObjectKey};
 use crate::util::percent;
@@ -64,19 +64,19 @@ impl Installation {
     pub(super) async fn upgrade_advice(&self, client: &Client) -> String {
         const WITHOUT_HELM: &str =
             "Without Helm, apply deploy/install-managed.yaml, or base your overlay on overlays/managed";
-        // Argo CD leaves no Helm release, and its selfHeal would undo only part of a manifest that is applied by hand.
+        // A sync would undo a change that is made by hand, or part of it, and the adopted CronJobs would then stop.
         if let Some(workload) = &self.workload
-            && workload.is_synced_by_argo_cd(client, self).await
+            && workload.is_synced_from_git(client, self).await
         {
-            return "change what the controller's Argo CD Application syncs: set the chart values cronJobs=marked and \
-                    rbac.jobs=true, or base your overlay on overlays/managed"
+            return "change the controller in Git, from where Argo CD or Flux syncs it: set the chart values \
+                    cronJobs=marked and rbac.jobs=true, or base your overlay on overlays/managed"
                 .to_owned();
         }
         let release = self.workload.as_ref().and_then(Workload::release).unwrap_or("cronjob-controller");
         if self.workload.as_ref().is_some_and(|workload| !workload.has_this_chart()) {
             return format!(
                 "add cronJobs=marked and rbac.jobs=true to this chart's values in the Helm release {release}, and \
-                 upgrade it as you usually do. {WITHOUT_HELM}"
+                 upgrade it as you usually do. {UNDER_GITOPS}. {WITHOUT_HELM}"
             );
         }
         let helm = client.invocation.helm(&format!(
@@ -84,7 +84,7 @@ impl Installation {
              --set cronJobs=marked,rbac.jobs=true",
             self.service_account.namespace
         ));
-        format!("run `{helm}` and add both values to your values file. {WITHOUT_HELM}")
+        format!("run `{helm}` and add both values to your values file. {UNDER_GITOPS}. {WITHOUT_HELM}")
     }
 }
 

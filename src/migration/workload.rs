@@ -62,12 +62,12 @@ impl Workload {
         self.version() == Some(env!("CARGO_PKG_VERSION")) && self.annotation(SUBCHART_ANNOTATION).is_none()
     }
 
-    /// Whether Argo CD syncs its Deployment. Returns `false` if the user may not list Deployments.
-    pub(super) async fn is_synced_by_argo_cd(&self, client: &Client, installation: &Installation) -> bool {
+    /// Whether Argo CD or Flux syncs its Deployment. Returns `false` if the user may not list Deployments.
+    pub(super) async fn is_synced_from_git(&self, client: &Client, installation: &Installation) -> bool {
         let Ok(deployments) = controller_deployments(client, installation).await else { return false };
         // Argo CD can overwrite the instance label of the Deployment itself, so that of its Pod template is compared.
         let own = deployments.iter().find(|deployment| Self::of_deployment(deployment).release() == self.release());
-        own.is_some_and(|deployment| FieldOwners(deployment).is_synced_by_argo_cd())
+        own.is_some_and(|deployment| FieldOwners(deployment).is_synced_from_git())
     }
 
     pub(super) fn annotation(&self, key: &str) -> Option<&str> {

@@ -18,6 +18,7 @@ use crate::support::controlplane::{ControlPlane, Options};
 
 /// Schemas of the kinds of monitoring.coreos.com, as narrow as what we use of them: a field that they lack is a field too many.
 const MONITORING: &str = "tests/commands/deployment/monitoring-crds.yaml";
+const UNDER_GITOPS: &str = "Under a GitOps tool, change the values in Git instead";
 
 /// What kubectl says about each object; a warning, in whatever words, is a failure.
 fn quiet(plane: &ControlPlane, arguments: &[&str]) -> Vec<String> {
@@ -166,6 +167,7 @@ fn helm_installs_upgrades_rolls_back_and_removes(plane: &ControlPlane) {
     assert!(notes.contains("installed as blue-cronjob-controller in namespace blue"), "{notes}");
     assert!(notes.contains("NOTES:\nWARNING: cronJobs is not set"), "{notes}");
     assert!(notes.contains("into your values file, or the next upgrade is refused"), "{notes}");
+    assert!(notes.contains(UNDER_GITOPS), "{notes}");
     assert_eq!(replicas(), "2");
     let notes = run(&["upgrade", "blue", CHART, "--set=replicaCount=1,cronJobs=all"]);
     assert!(notes.contains("NOTES:\ncronjob-controller "), "{notes}");
@@ -196,6 +198,7 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
         let error = run("upgrade", &["--set-string=image.tag=next"]).unwrap_err();
         assert!(error.contains(&format!("the release runs with cronJobs={mode}")), "{error}");
         assert!(error.contains("helm upgrade green CHART -n green --reset-then-reuse-values"), "{error}");
+        assert!(error.contains(UNDER_GITOPS), "{error}");
         run("upgrade", &["--set-string=image.tag=next", "--reset-then-reuse-values"]).unwrap();
         assert!(has_flag(&format!("--cronjob-controller={mode}")));
     }
@@ -205,6 +208,7 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
     run("upgrade", &[r#"--set-json=notifications.receivers=[{"name":"a","type":"slack","secretName":"a"}]"#]).unwrap();
     let error = run("upgrade", &["--set=cronJobs=marked"]).unwrap_err();
     assert!(error.contains("--set notifications.allowNoReceivers=true") && has_flag("--config="), "{error}");
+    assert!(error.contains(UNDER_GITOPS), "{error}");
     run("upgrade", &["--set=notifications.allowNoReceivers=true"]).unwrap();
     run("upgrade", &["--set=cronJobs=marked"]).unwrap();
 }

@@ -20,7 +20,7 @@
 {{- if has (printf "--cronjob-controller=%s" $mode) ($container.args | default list) -}}
 {{- $problem := printf "cronJobs is not set, but the release runs with cronJobs=%s. This upgrade would make it replace the built-in controller, and drop the other values that it is not given." $mode -}}
 {{- $command := printf "helm upgrade %s CHART -n %s --reset-then-reuse-values" $.Release.Name $.Release.Namespace -}}
-{{- fail (printf "%s Pass your values file with -f, or keep the release's values: `%s`, with your --set flags. To replace the built-in controller, pass --set cronJobs=all" $problem $command) -}}
+{{- fail (printf "%s Pass your values file with -f, or keep the release's values: `%s`, with your --set flags. To replace the built-in controller, pass --set cronJobs=all. Under a GitOps tool, change the values in Git instead" $problem $command) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -35,7 +35,7 @@
 {{- if (($live | fromYaml).notifications).receivers -}}
 {{- $problem := "notifications.receivers is empty, but the release has receivers. After this upgrade no failure and no outage would be reported." -}}
 {{- $command := printf "helm upgrade %s CHART -n %s --reset-then-reuse-values" .Release.Name .Release.Namespace -}}
-{{- fail (printf "%s Pass your values file with -f, or keep the release's values: `%s`, with your other flags. To remove the receivers, pass --set notifications.allowNoReceivers=true" $problem $command) -}}
+{{- fail (printf "%s Pass your values file with -f, or keep the release's values: `%s`, with your other flags. To remove the receivers, pass --set notifications.allowNoReceivers=true. Under a GitOps tool, change the values in Git instead" $problem $command) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
