@@ -19,7 +19,7 @@ use super::receivers::{Receivers, check_deliveries, check_heartbeat, check_recei
 use super::rejections::check_rejections;
 use super::second_controller::check_second_controller;
 use super::watchdog::check_watchdog;
-use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection};
+use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection, Workload};
 use crate::api::rfc3339;
 use crate::client::{Controller, Leader, read_calendars};
 use crate::controllers::managed_by;
@@ -52,11 +52,8 @@ pub(crate) async fn check_installation(
             "cronjob-controller is not installed: no controller holds the Lease {lease}, and the service account \
              {account} does not exist. For an installation with other names, pass --lease and --service-account"
         )),
-        Ok(Leader::Elected { holder, .. }) => report.info(format!("leader: {holder}")),
-        Ok(Leader::Observer { holder, .. }) => {
-            report.info(format!("leader: {holder}"));
-            let upgrade = installation.upgrade_advice(client).await;
-            report.info(format!("mode: only observes (--cronjob-controller=none); to adopt CronJobs, {upgrade}"));
+        Ok(Leader::Elected { holder, .. } | Leader::Observer { holder, .. }) => {
+            report.info(format!("leader: {holder}"))
         }
         Ok(absent) => {
             let since =
@@ -65,11 +62,20 @@ pub(crate) async fn check_installation(
         }
         Err(failure) => report.warning(format!("cannot check the leader (see --lease): {failure}")),
     }
+    let only_observes = match &leader {
+        Ok(Leader::Observer { .. }) => true,
+        Ok(Leader::Elected { .. }) => false,
+        // The Lease does not show the mode, but the Deployment does.
+        _ => installation.workload.as_ref().is_some_and(Workload::only_observes),
+    };
+    if only_observes {
+        let upgrade = installation.upgrade_advice(client).await;
+        report.info(format!("mode: only observes (--cronjob-controller=none); to adopt CronJobs, {upgrade}"));
+    }
     let read_at = installation.clock.wall();
     let cronjobs = scope.cronjobs(client, &Selection::All, Purpose::Migration, report).await?;
     let jobs = scope.jobs(client, report).await?;
 
-    let only_observes = matches!(leader, Ok(Leader::Observer { .. }));
     if !is_missing {
         let needs = NeededPermissions::of(scope, installation, &cronjobs, &jobs, only_observes);
         needs.check(client, scope, installation, report).await;

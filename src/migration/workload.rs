@@ -80,8 +80,17 @@ impl Workload {
 
     /// Whether its arguments make it run the adopted CronJobs beside the built-in controller.
     pub(super) fn runs_adopted_cronjobs(&self) -> bool {
+        self.has_argument("--cronjob-controller=marked")
+    }
+
+    /// Whether its arguments make it run no CronJob.
+    pub(super) fn only_observes(&self) -> bool {
+        self.has_argument("--cronjob-controller=none")
+    }
+
+    fn has_argument(&self, wanted: &str) -> bool {
         let mut arguments = self.containers().filter_map(|container| container["args"].as_array()).flatten();
-        arguments.any(|argument| argument == "--cronjob-controller=marked")
+        arguments.any(|argument| argument == wanted)
     }
 }
 

@@ -11,10 +11,10 @@ const TRACKING: &str = "argocd.argoproj.io/tracking-id=cron:apps/Deployment:cron
 const UNDER_GITOPS: &str = "Under a GitOps tool, change the values in Git instead";
 const FLUX_LABELS: [&str; 2] = ["helm.toolkit.fluxcd.io/name", "kustomize.toolkit.fluxcd.io/name"];
 
-/// Applies a manifest of `deploy/`, and creates the CronJob `task`. No controller runs.
-async fn install(manifest: &str) -> ControlPlane {
+/// Creates the observing installation and the CronJob `task`. No controller runs.
+async fn install_observer() -> ControlPlane {
     let plane = ControlPlane::start(Options::without_accounts()).await;
-    plane.ctl(&format!("apply -f deploy/{manifest}"));
+    plane.ctl("create -f deploy/install-observe.yaml");
     plane.send("create", &task());
     plane
 }
@@ -41,7 +41,7 @@ async fn add_restricted_user(plane: &ControlPlane) -> String {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a control plane"]
 async fn an_observer_under_flux_is_advised_to_change_only_git() {
-    let plane = install("install-observe.yaml").await;
+    let plane = install_observer().await;
     set_leader(&plane, "leader_1_observer");
     for label in FLUX_LABELS {
         plane.ctl(&format!("label deployment cronjob-controller -n {NAMESPACE} {label}=cronjob-controller"));
@@ -54,7 +54,7 @@ async fn an_observer_under_flux_is_advised_to_change_only_git() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a control plane"]
 async fn a_user_who_may_not_read_deployments_gets_the_advice_for_helm_and_for_git() {
-    let plane = install("install-observe.yaml").await;
+    let plane = install_observer().await;
     set_leader(&plane, "leader_1_observer");
     plane.ctl(&format!("label deployment cronjob-controller -n {NAMESPACE} {}=cronjob-controller", FLUX_LABELS[0]));
     let as_user = add_restricted_user(&plane).await;
@@ -66,7 +66,7 @@ async fn a_user_who_may_not_read_deployments_gets_the_advice_for_helm_and_for_gi
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a control plane"]
 async fn an_observer_under_argo_cd_is_advised_to_change_only_git() {
-    let plane = install("install-observe.yaml").await;
+    let plane = install_observer().await;
     set_leader(&plane, "leader_1_observer");
     let deployment = plane.json(&format!("get deployment cronjob-controller -n {NAMESPACE}"));
 
@@ -89,6 +89,32 @@ async fn an_observer_under_argo_cd_is_advised_to_change_only_git() {
     plane.ctl(&format!("annotate deployment another -n {NAMESPACE} {TRACKING}"));
     plane.ctl(&format!("annotate deployment cronjob-controller -n {NAMESPACE} argocd.argoproj.io/tracking-id-"));
     assert_advises_helm(&plane);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
+async fn without_a_leader_doctor_takes_the_mode_from_the_deployment() {
+    let plane = install_observer().await;
+    let before_first_leader = plane.command(1, "doctor -A");
+    set_leader(&plane, "");
+    for findings in [before_first_leader, plane.command(1, "doctor -A"), plane.command(1, "doctor -n default")] {
+        assert_shows(&findings, &["no controller holds the Lease", "permissions: complete", "mode: only observes"]);
+        assert!(!findings.contains("create jobs"), "{findings}");
+    }
+
+    // The observer's roles are too few for a Deployment that runs CronJobs, and for a leader that does.
+    let assert_demands_more = || {
+        let findings = plane.command(1, "doctor -A");
+        assert!(findings.contains("create jobs") && !findings.contains("only observes"), "{findings}");
+    };
+    set_leader(&plane, "leader_1");
+    assert_demands_more();
+    set_leader(&plane, "");
+    for args in [json!(["run", "--cronjob-controller=marked"]), json!(["run"])] {
+        let patch = json!([{"op": "replace", "path": "/spec/template/spec/containers/0/args", "value": args}]);
+        plane.ctl(&format!("patch deployment cronjob-controller -n {NAMESPACE} --type=json -p {patch}"));
+        assert_demands_more();
+    }
 }
 
 fn outputs_of_doctor_and_adopt(plane: &ControlPlane) -> [String; 2] {
