@@ -14,6 +14,7 @@ mod kubelet;
 mod log;
 mod output;
 mod probe;
+mod problem;
 mod record;
 mod retry;
 mod sidecar;
