@@ -1,7 +1,11 @@
 //! The rules for `pool` and `after`.
 
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
 use super::{VOLCANO, annotated, expect};
-use crate::manifests::{CRONJOB, check};
+use crate::manifests::CRONJOB;
+use crate::support::process::{KillOnDrop, binary, signal};
 
 fn member(name: &str, annotations: &str) -> String {
     annotated(&CRONJOB.replace("export", name), &format!("@/max-duration: 1h, {annotations}"))
@@ -30,8 +34,19 @@ fn cycles_conflicting_limits_and_members_without_a_time_limit_are_found() {
 
 #[test]
 fn the_sandbox_runs_the_samples() {
-    let pool = include_str!("../../../../config/policies/pool.yaml");
-    let after = include_str!("../../../../config/policies/after.yaml");
-    let expected = ["waits for a slot in pool db", "waits for CronJob extract", "started  load-"];
-    check("sandbox --speed 300 --for 5s -f .", &[("pool.yaml", pool), ("after.yaml", after)], 0, &expected);
+    let mut command = binary();
+    // `--for` only ends a test that has failed.
+    command.args("sandbox --speed 300 --for 2m -f config/policies/pool.yaml -f config/policies/after.yaml".split(' '));
+    let mut sandbox = KillOnDrop::spawn(command.stdout(Stdio::piped()));
+    let mut lines = BufReader::new(sandbox.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let mut shown = String::new();
+    for expected in ["waits for a slot in pool db", "waits for CronJob extract", "started  load-"] {
+        while !shown.contains(expected) {
+            let line = lines.next().unwrap_or_else(|| panic!("expected {expected:?} in\n{shown}"));
+            shown += &format!("{line}\n");
+        }
+    }
+    signal(sandbox.0.id(), "TERM");
+    shown.extend(lines);
+    assert!(sandbox.0.wait().unwrap().success(), "{shown}");
 }
