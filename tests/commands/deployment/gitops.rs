@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::deployment::objects::{charted_text, kustomized, names, object, parse, read};
+use crate::deployment::objects::{charted_text, files, kustomized, names, object, parse, read};
 
 /// The guide's YAML block that has this top-level field with this value, or with any if it is null.
 fn example(field: &str, value: &Value) -> Value {
@@ -46,5 +46,17 @@ fn the_patch_applies_to_a_base_with_and_without_a_namespace() {
         let built = kustomized(directory.path().to_str().unwrap()).remove(0);
         assert_eq!(built["spec"]["startingDeadlineSeconds"], 0);
         assert_eq!(built["metadata"]["namespace"], metadata["namespace"]);
+    }
+}
+
+/// A `fieldRef` is atomic. If the API server has defaulted part of it, it differs from the manifest, so the apply of
+/// another field manager conflicts, as in a `helm rollback` under Flux.
+#[test]
+fn every_field_ref_sets_its_api_version() {
+    for file in files("deploy", "yaml") {
+        let text = fs::read_to_string(&file).unwrap();
+        for rest in text.split("fieldRef:").skip(1) {
+            assert!(rest.trim_start().starts_with("apiVersion: v1\n"), "{}", file.display());
+        }
     }
 }

@@ -167,6 +167,7 @@ spec:
             items:
               - path: config.yaml
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.annotations['cronjob-controller.dev/config']
         {{- end }}
         {{- with .Values.metrics.tls.secretName }}

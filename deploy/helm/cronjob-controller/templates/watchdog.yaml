@@ -202,6 +202,7 @@ spec:
             items:
               - path: config.yaml
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.annotations['cronjob-controller.dev/config']
         {{- with concat $notifications.volumes (.Values.extraVolumes | default list) }}
         {{- toYaml . | nindent 8 }}
