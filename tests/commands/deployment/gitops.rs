@@ -13,14 +13,25 @@ fn example(field: &str, value: &Value) -> Value {
     blocks.find(|block| block.get(field).is_some_and(|found| value.is_null() || found == value)).unwrap()
 }
 
+fn charted_with(values: &Value) -> String {
+    let values = Vec::from_iter(values.as_object().unwrap().iter().map(|(key, value)| format!("{key}={value}")));
+    charted_text("cronjob-controller", &Vec::from_iter(values.iter().map(String::as_str)))
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_helm_release_has_a_watchdog_and_keeps_the_hook() {
+    let text = charted_with(&example("kind", &json!("HelmRelease"))["spec"]["values"]);
+    assert!(text.contains("helm.sh/hook"));
+    assert!(names(&parse(&text)).contains("Deployment/cronjob-controller-watchdog"));
+}
+
 #[test]
 #[ignore = "needs Helm"]
 fn the_application_has_a_watchdog_and_asks_for_confirmation_instead_of_a_hook() {
     let application = example("kind", &json!("Application"));
     assert_eq!(application["metadata"]["finalizers"], json!(["resources-finalizer.argocd.argoproj.io"]));
-    let values = application["spec"]["source"]["helm"]["valuesObject"].as_object().unwrap();
-    let values = Vec::from_iter(values.iter().map(|(key, value)| format!("{key}={value}")));
-    let text = charted_text("cronjob-controller", &Vec::from_iter(values.iter().map(String::as_str)));
+    let text = charted_with(&application["spec"]["source"]["helm"]["valuesObject"]);
     assert!(!text.contains("helm.sh/hook"));
     let objects = parse(&text);
     assert!(names(&objects).contains("Deployment/cronjob-controller-watchdog"));
