@@ -1,10 +1,11 @@
-//! The recipes of the GitOps guide, as far as Helm and kustomize can check them.
+//! The recipes of the GitOps guide, as far as Helm, kustomize and an API server can check them.
 
 use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::deployment::objects::{charted_text, files, kustomized, names, object, parse, read};
+use crate::deployment::objects::{NAMESPACE, charted_text, files, kustomized, names, object, parse, read};
+use crate::support::controlplane::{ControlPlane, Options};
 
 /// The guide's YAML block that has this top-level field with this value, or with any if it is null.
 fn example(field: &str, value: &Value) -> Value {
@@ -69,5 +70,18 @@ fn every_field_ref_sets_its_api_version() {
         for rest in text.split("fieldRef:").skip(1) {
             assert!(rest.trim_start().starts_with("apiVersion: v1\n"), "{}", file.display());
         }
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs a control plane and Helm"]
+async fn helm_applies_what_flux_has_installed_without_a_conflict() {
+    let plane = ControlPlane::start(Options::default()).await;
+    plane.ctl(&format!("create namespace {NAMESPACE}"));
+    let objects = parse(&charted_with(&example("kind", &json!("HelmRelease"))["spec"]["values"]));
+    for name in ["Deployment/cronjob-controller", "Deployment/cronjob-controller-watchdog"] {
+        plane.send("apply --server-side --field-manager=helm-controller", object(&objects, name));
+        let applied = plane.send("apply --server-side --field-manager=helm", object(&objects, name));
+        assert_eq!(applied["metadata"]["generation"], 1);
     }
 }
