@@ -22,8 +22,12 @@ const HELM: &str = "helm";
 const TERRAFORM: &str = "HashiCorp";
 /// The annotation by which Argo CD recognizes its objects.
 const ARGO_CD_TRACKING: FieldPath = FieldPath(&["metadata", "annotations", "argocd.argoproj.io/tracking-id"]);
+/// The labels that Flux gives to the objects of a HelmRelease and of a Kustomization.
+const FLUX_LABELS: [&str; 2] = ["helm.toolkit.fluxcd.io/name", "kustomize.toolkit.fluxcd.io/name"];
 /// The field manager of Flux's Kustomizations.
-const FLUX: &str = "kustomize-controller";
+const KUSTOMIZE_CONTROLLER: &str = "kustomize-controller";
+/// The field manager of Flux's HelmReleases, with or without server-side apply.
+const HELM_CONTROLLER: &str = "helm-controller";
 
 /// The path of a field in a CronJob, such as `["spec", "suspend"]`.
 #[derive(Clone, Copy, Debug)]
@@ -59,10 +63,12 @@ impl fmt::Display for FieldPath {
 }
 
 /// Another client that manages the CronJob and would revert a command's change.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ConflictingOwner {
-    /// A field manager that uses server-side apply.
+    /// A field manager that uses server-side apply, other than those of Flux, which always force it.
     Applier(String),
+    FluxKustomization,
+    FluxHelmRelease,
     Helm,
     Terraform,
     /// Client-side `kubectl apply`, whose `last-applied-configuration` annotation has another value for the field.
@@ -74,6 +80,18 @@ pub(crate) enum ConflictingOwner {
 }
 
 impl ConflictingOwner {
+    /// The client behind an entry of `managedFields`, if it is known to restore its fields.
+    fn of(entry: &Value) -> Option<Self> {
+        match manager(entry) {
+            KUSTOMIZE_CONTROLLER if is_applier(entry) => Some(Self::FluxKustomization),
+            HELM_CONTROLLER => Some(Self::FluxHelmRelease),
+            name if is_applier(entry) => Some(Self::Applier(name.to_owned())),
+            HELM => Some(Self::Helm),
+            TERRAFORM => Some(Self::Terraform),
+            _ => None,
+        }
+    }
+
     /// The text of a warning, without a final period. `effect` describes the consequence of reverting `field`.
     pub(crate) fn describe(&self, field: FieldPath, effect: &str) -> String {
         match self {
@@ -81,6 +99,13 @@ impl ConflictingOwner {
                 "{manager} has set {field} by server-side apply. An apply, upgrade or rollback with that field fails with a \
                  conflict or, if forced, {effect}"
             ),
+            Self::FluxKustomization => format!("a Kustomization sets {field}, so at its next interval Flux {effect}"),
+            // Without server-side apply, Helm also owns the fields that the API server has defaulted.
+            Self::FluxHelmRelease => {
+                format!(
+                    "if the chart sets {field}, Flux's next drift correction or upgrade of the HelmRelease {effect}"
+                )
+            }
             Self::Helm => format!("if the chart sets {field}, the next helm upgrade or rollback {effect}"),
             Self::Terraform => format!("Terraform restores {field}, so its next apply {effect}"),
             Self::LastApplied => {
@@ -97,39 +122,61 @@ pub(crate) struct FieldOwners<'a>(pub(crate) &'a Value);
 
 impl FieldOwners<'_> {
     /// The clients that would change `field` again if a command set it to `value`.
-    pub(crate) fn conflicting_owners(&self, field: FieldPath, value: &Value) -> Vec<ConflictingOwner> {
-        let previous = self.previous().remove(&field.to_string()).unwrap_or_default();
+    pub(crate) fn conflicting_owners(&self, field: FieldPath, value: &Value) -> BTreeSet<ConflictingOwner> {
+        // A manager can have two entries, one for its applies and one for its updates.
+        let mut displaced = self.previous().remove(&field.to_string()).unwrap_or_default();
+        for entry in self.entries().filter(|entry| field.is_in(entry)) {
+            displaced.remove(manager(entry));
+        }
         let disagrees = |entry: &Value| match field.is_in(entry) {
             true => field.of(self.0) != value,
             // This manager lost the field when an earlier command set the current value, so it disagrees with that
-            // value. Any other value is assumed to restore the manager's own.
-            false => previous.contains(manager(entry)) && field.of(self.0) == value,
+            // value and with a removal. Any other value is assumed to restore the manager's own.
+            false => displaced.contains(manager(entry)) && (field.of(self.0) == value || value.is_null()),
         };
-        let conflicting_owner = |entry: &Value| match manager(entry) {
-            name if is_applier(entry) => disagrees(entry).then(|| ConflictingOwner::Applier(name.to_owned())),
-            HELM => disagrees(entry).then_some(ConflictingOwner::Helm),
-            TERRAFORM => Some(ConflictingOwner::Terraform),
-            _ => None,
-        };
-        let mut conflicting_owners: Vec<_> = self.entries().filter_map(conflicting_owner).collect();
+        let mut conflicting_owners = BTreeSet::new();
+        for entry in self.entries() {
+            let Some(owner) = ConflictingOwner::of(entry) else { continue };
+            if owner == ConflictingOwner::Terraform || disagrees(entry) {
+                conflicting_owners.insert(owner);
+            }
+        }
         let metadata = &self.0["metadata"];
         let applied: Option<Value> = metadata["annotations"][LAST_APPLIED].as_str().and_then(|text| text.parse().ok());
         if applied.is_some_and(|applied| ![&Value::Null, value].contains(&field.of(&applied))) {
-            conflicting_owners.push(ConflictingOwner::LastApplied);
+            conflicting_owners.insert(ConflictingOwner::LastApplied);
         }
         if self.is_reverted_by_replace(field, value) {
-            conflicting_owners.push(ConflictingOwner::Replacer);
+            conflicting_owners.insert(ConflictingOwner::Replacer);
         }
         let mut references = metadata["ownerReferences"].as_array().into_iter().flatten();
         if let Some(owner) = references.find(|owner| owner["controller"] == true) {
             let [kind, name] = ["kind", "name"].map(|key| owner[key].as_str().unwrap_or_default());
-            conflicting_owners.push(ConflictingOwner::Operator(format!("{kind}/{name}")));
+            conflicting_owners.insert(ConflictingOwner::Operator(format!("{kind}/{name}")));
         }
         conflicting_owners
     }
 
+    /// The clients that have set `field`, and would set it again if the command with the field manager `own` removed it.
+    pub(crate) fn owners_against_removal(&self, own: &str, field: FieldPath) -> BTreeSet<ConflictingOwner> {
+        let setters = Vec::from_iter(self.entries().filter(|entry| field.is_in(entry)).map(manager));
+        let mut owners = self.conflicting_owners(field, &Value::Null);
+        // These two conflict with any change, so they count here only if they have set the field.
+        owners.retain(|owner| match owner {
+            ConflictingOwner::Terraform => setters.contains(&TERRAFORM),
+            ConflictingOwner::Operator(_) => setters.iter().any(|name| *name != own && !is_kubectl(name)),
+            _ => true,
+        });
+        owners
+    }
+
     pub(crate) fn is_synced_by_argo_cd(&self) -> bool {
         ARGO_CD_TRACKING.of(self.0).is_string()
+    }
+
+    /// Whether Argo CD or Flux syncs the object.
+    pub(crate) fn is_synced_from_git(&self) -> bool {
+        self.is_synced_by_argo_cd() || FLUX_LABELS.iter().any(|label| self.0["metadata"]["labels"][label].is_string())
     }
 
     /// Whether Argo CD replaces the whole object. Each of its other ways to sync leaves a trace of an apply.
@@ -148,7 +195,8 @@ impl FieldOwners<'_> {
 
     /// Our labels and annotations that kubectl has set on an object of Flux, which removes them at its next apply.
     pub(crate) fn removed_by_flux(&self) -> Vec<&str> {
-        let Some(flux) = self.entries().find(|entry| is_applier(entry) && manager(entry) == FLUX) else {
+        let Some(flux) = self.entries().find(|entry| is_applier(entry) && manager(entry) == KUSTOMIZE_CONTROLLER)
+        else {
             return Vec::new();
         };
         let mut removed = Vec::new();
@@ -157,7 +205,7 @@ impl FieldOwners<'_> {
             for key in keys.filter(|key| key.starts_with(PREFIX)) {
                 let owns =
                     |entry: &Value| entry["fieldsV1"]["f:metadata"][format!("f:{map}")][format!("f:{key}")].is_object();
-                if !owns(flux) && self.entries().any(|entry| manager(entry).starts_with("kubectl") && owns(entry)) {
+                if !owns(flux) && self.entries().any(|entry| is_kubectl(manager(entry)) && owns(entry)) {
                     removed.push(key.as_str());
                 }
             }
@@ -184,9 +232,7 @@ impl FieldOwners<'_> {
     pub(crate) fn record_previous_managers(&self, fields: &[FieldPath], mut patch: Value) -> Value {
         let mut previous = self.previous();
         for field in fields.iter().filter(|field| field.of(&patch) != field.of(self.0)) {
-            for entry in
-                self.entries().filter(|entry| field.is_in(entry) && (is_applier(entry) || manager(entry) == HELM))
-            {
+            for entry in self.entries().filter(|entry| field.is_in(entry) && needs_ownership(entry)) {
                 previous.entry(field.to_string()).or_default().insert(manager(entry).to_owned());
             }
         }
@@ -242,8 +288,17 @@ fn manager(entry: &Value) -> &str {
     entry["manager"].as_str().unwrap_or_default()
 }
 
+fn is_kubectl(manager: &str) -> bool {
+    manager.starts_with("kubectl")
+}
+
 fn is_applier(entry: &Value) -> bool {
     entry["operation"] == "Apply"
+}
+
+/// Whether the manager of `entry` must get a field back. Terraform restores the whole object, whatever it owns.
+fn needs_ownership(entry: &Value) -> bool {
+    ConflictingOwner::of(entry).is_some_and(|owner| owner != ConflictingOwner::Terraform)
 }
 
 /// Removes `path` from a field set, along with the parents that become empty, and returns whether it removed a key of
