@@ -305,25 +305,25 @@ async fn a_backfill_that_goes_on_failing_between_scheduled_successes_flaps() {
 #[tokio::test(start_paused = true)]
 async fn a_backfill_that_outlasts_a_scheduled_success_is_reported_when_it_fails() {
     for is_stuck in [false, true] {
-        let scene = Scene::after_run(BATCH.cronjob("0,10,20 8 * * *", "1h", json!({})), "Complete").await;
+        let scene = Scene::after_run(BATCH.cronjob("0,3,6 8 * * *", "1h", json!({})), "Complete").await;
         scene.request("slow", &format!("{BAD_DAY}..{BAD_DAY}")).await;
         let (backfill, _) = scene.unfinished_jobs().await.remove(0);
         if is_stuck {
             create_pod(&scene.world, BATCH, "Pending", no_image()).await;
         }
-        scene.until("08:10:05").await;
+        scene.until("08:03:05").await;
         let (scheduled, _) = scene.unfinished_jobs().await.remove(0);
         scene.world.finish("default", &scheduled, "Complete").await;
-        scene.until("08:12:00").await;
+        scene.until("08:04:00").await;
         scene.world.finish("default", &backfill, "Failed").await;
 
-        scene.expect("08:20:05", "Failing").await;
+        scene.expect("08:06:05", "Failing").await;
         let problem = if is_stuck { "is stuck" } else { "failed" };
         assert_eq!(scene.chat(), [problem]);
         scene.end_jobs(Jobs::Kept, |_| false).await;
-        scene.expect("08:22:00", "Healthy").await;
+        scene.expect("08:08:00", "Healthy").await;
         assert_eq!(scene.chat(), [problem, "recovered"]);
-        assert_eq!(scene.recovered_by(), (today("08:20:00"), Value::Null));
+        assert_eq!(scene.recovered_by(), (today("08:06:00"), Value::Null));
         scene.end().await;
     }
 }
