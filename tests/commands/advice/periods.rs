@@ -127,10 +127,7 @@ async fn repair(row: PeriodRow, user: &mut User) -> Result<(), String> {
     let minutes = row.loss.minutes();
     let flags =
         if row.follows_alert { format!(" --at {}", timestamp(*minutes.last().unwrap())) } else { String::new() };
-    let output = user.run("trigger --failed --yes").await?;
-    if !output.contains("is left out") || !output.contains("explain task") {
-        return Err(format!("trigger --failed does not point to explain: {output}"));
-    }
+    let rerun = user.run("trigger --failed --yes").await?;
     for _ in 0..MOST_STEPS {
         user.follow_first_backfill(&flags).await?;
         if row.waits {
@@ -143,9 +140,21 @@ async fn repair(row: PeriodRow, user: &mut User) -> Result<(), String> {
     user.finish().await?;
 
     let expected = BTreeMap::from_iter(minutes.iter().map(|minute| (Work::Period(at(&time(*minute))), 1)));
-    let (succeeded, health) = (user.cluster.successes(), &explanation["cronJob"]["health"]);
-    if succeeded != expected || health != "Healthy" {
-        return Err(format!("{succeeded:?} succeeded instead of {expected:?}, and it ends {health}"));
+    let succeeded = user.cluster.successes();
+    if succeeded != expected {
+        return Err(format!("{succeeded:?} succeeded instead of {expected:?}"));
+    }
+    if !rerun.contains("is left out") || !rerun.contains("explain task") {
+        return Err(format!("trigger --failed does not point to explain: {rerun}"));
+    }
+    // A failure that returns after a success flaps, and only further scheduled runs end that.
+    let summary = &explanation["cronJob"];
+    let has_expected_health = match row.loss {
+        Loss::FailuresAroundSuccess => summary["message"].to_string().contains("It flaps"),
+        _ => summary["health"] == "Healthy",
+    };
+    if !has_expected_health {
+        return Err(format!("it ends {}: {}", summary["health"], summary["message"]));
     }
     Ok(())
 }
