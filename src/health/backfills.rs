@@ -39,7 +39,7 @@ impl Facts<'_> {
         run.was_deleted_unfinished() && self.is_backfill(&run.key())
     }
 
-    fn is_failed_backfill(&self, run: &Run) -> bool {
+    pub(crate) fn is_failed_backfill(&self, run: &Run) -> bool {
         run.outcome.is_failure() && self.is_backfill(&run.key()) && !self.is_called_off(run)
     }
 

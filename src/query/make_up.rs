@@ -91,7 +91,9 @@ impl Analysis<'_> {
             let last_time = lost_times.iter().rfind(|lost| explained.through.is_some() && explained.is(&lost.key()));
             runs.push(last_time.unwrap_or(explained));
         }
-        runs.extend(lost_times.iter().filter(|run| matches!(self.make_up(run, steps), MakeUp::Backfill(..))));
+        let needs_backfill =
+            |run: &&Run| matches!(self.make_up(run, steps), MakeUp::Backfill(..) | MakeUp::RepeatBackfill(..));
+        runs.extend(lost_times.iter().filter(needs_backfill));
         // The newest run stands for the others with the same work. `trigger` comes first, because under `Replace` it
         // would delete the Job of a backfill.
         runs.sort_by_cached_key(|run| (self.work_of(run), Reverse((run.scheduled_time, run.created()))));
@@ -159,8 +161,8 @@ impl Analysis<'_> {
         }
         match work {
             _ if may_be_done => MakeUp::MayBeDone,
+            Work::Time(_) | Work::Backfill(_) if self.may_be_backfilled(run) => MakeUp::MayBeDone,
             Work::Range(from, to) => MakeUp::Backfill(from, to),
-            Work::Time(at) if self.may_have_backfilled(at) => MakeUp::MayBeDone,
             Work::Time(at) => MakeUp::Backfill(at, at),
             Work::Backfill(at) => MakeUp::RepeatBackfill(at, at),
             Work::Scheduled | Work::Manual(_) => self.make_up_scheduled(run, steps),
@@ -221,10 +223,10 @@ impl Analysis<'_> {
         run.request.is_some() && !RunId::is_backfill(&self.cronjob, &run.key())
     }
 
-    /// Whether a backfill of the time `at` may have done its work, although it has failed.
-    fn may_have_backfilled(&self, at: WallTime) -> bool {
-        let mut failures = self.recorded.iter().filter(|run| run.outcome.is_failure() && run.covers(at));
-        failures.any(|run| may_have_done_work(run) && !self.is_manual(run))
+    /// Whether a later backfill of the time of `run` may have done its work, although it has failed.
+    fn may_be_backfilled(&self, run: &Run) -> bool {
+        let mut later = self.recorded.iter().filter(|other| other.created() > run.created() && !self.is_manual(other));
+        later.any(|other| other.covers(run.scheduled_time) && other.outcome.is_failure() && may_have_done_work(other))
     }
 
     /// Whether `other` has done or is doing the `work` of `run`.
@@ -325,6 +327,7 @@ impl Analysis<'_> {
             MakeUp::RepeatBackfill(from, to) => {
                 let backfill = if is_to_be_deleted { "After the deletion, backfill" } else { "Backfill" };
                 let (times, their) = if from == to { ("this time", "its") } else { ("these times", "their") };
+                let times = if self.needs_every_time() { self.name_runs(from, to) } else { times.to_owned() };
                 let mut text = format!("{backfill} only {times}, and add the variables of {their} request with --env");
                 // A failed Job and `lastFailure` outlive the entry of their repair.
                 if !is_to_be_deleted && !run.is_listed_in(self.history()) {
@@ -339,14 +342,17 @@ impl Analysis<'_> {
         }
     }
 
+    fn name_runs(&self, from: WallTime, to: WallTime) -> String {
+        let [first, last] = [from, to].map(|at| text::time(at, self.zone));
+        if from == to { format!("the run of {first}") } else { format!("the runs from {first} to {last}") }
+    }
+
     fn describe_lost_runs(&self, from: WallTime, to: WallTime) -> String {
         if !self.needs_every_time() {
             return if from == to { "this run" } else { "these runs" }.to_owned();
         }
-        let [first, last] = [from, to].map(|at| text::time(at, self.zone));
-        let runs = if from == to { format!("the run of {first}") } else { format!("the runs from {first} to {last}") };
         // Later runs soon push an earlier backfill out of the history.
-        let mut text = format!("{runs}, unless that has been done");
+        let mut text = format!("{}, unless that has been done", self.name_runs(from, to));
         // Only the user knows whether the variables of a manual run have made it do that work.
         let mut successes = self.recorded.iter().filter(|run| run.outcome == RunOutcome::Succeeded);
         if let Some(manual) = successes.find(|run| run.scheduled_time >= from && self.is_manual(run))

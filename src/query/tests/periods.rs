@@ -140,3 +140,51 @@ fn a_failed_time_is_not_joined_with_one_whose_job_may_still_start() {
     assert_eq!(backfills(&lines), [backfill("07:00", "07:00"), backfill("08:00", "08:00")], "{lines:#?}");
     assert!(lines.last().unwrap().starts_with("After the deletion"), "{lines:#?}");
 }
+
+#[test]
+fn a_time_of_which_only_a_failed_backfill_is_listed_is_still_made_up_for() {
+    let mut called_off = backfilled("first", "05:00", "07:10", "unknown");
+    called_off["deleted"] = "failed".into();
+    let case = with_runs(json!([
+        backfilled("first", "02:00", "07:10", "failed"),
+        backfilled("first", "03:00", "07:10", "failed"),
+        backfilled("first", "04:00", "07:10", "failed"),
+        called_off,
+        backfilled("second", "04:00", "07:20", "succeeded"),
+    ]));
+    let runs = case.snapshot().runs(as_of("08:30"), &Evidence::default());
+    assert!(runs.iter().any(Run::was_deleted_unfinished));
+    let lines = advice(&case, "08:30");
+    assert_eq!(backfills(&lines), [backfill("02:00", "03:00")]);
+    let parts = ["the runs from Mon 2026-03-02 02:00 UTC to", "--env"];
+    assert_eq!(parts.map(|part| count(&lines, part)), [1, 1], "{lines:#?}");
+}
+
+#[test]
+fn a_time_gets_no_backfill_if_a_dropped_entry_may_have_done_it_before_its_run_failed() {
+    let runs = json!([scheduled("06:00", "failed"), scheduled("07:00", "failed")]);
+    let history = json!({"v": 1, "uid": "u", "runs": runs, "trimmedRequestEnd": at("06:01")});
+    let case = Case::ours().annotated("missed-runs", "all").annotated("history", &history.to_string());
+    assert_eq!(backfills(&advice(&case, "08:30")), [backfill("07:00", "07:00")]);
+}
+
+#[test]
+fn explain_notes_that_the_lost_times_may_reach_beyond_the_history() {
+    for (oldest, trimmed, has_note) in
+        [("failed", Some(at("05:00")), true), ("failed", None, false), ("succeeded", Some(at("05:00")), false)]
+    {
+        let runs = json!([scheduled("06:00", oldest), scheduled("07:00", "failed")]);
+        let history = json!({"v": 1, "uid": "u", "runs": runs, "trimmed": trimmed});
+        let case = Case::ours().annotated("missed-runs", "all").annotated("history", &history.to_string());
+        let notes = case.explain("08:30", "07:00").notes;
+        assert_eq!(count(&notes, "no scheduled run before Mon 2026-03-02 06:00"), usize::from(has_note), "{notes:#?}");
+    }
+}
+
+#[test]
+fn a_failed_backfill_of_a_time_that_starts_after_resume_is_not_added() {
+    let runs =
+        json!([backfilled("first", "07:00", "09:10", "failed"), backfilled("first", "09:00", "09:10", "failed")]);
+    let lines = lines(with_runs(runs).spec("suspend", true).explain("09:30", "08:00"));
+    assert_eq!(backfills(&lines), [backfill("07:00", "07:00")]);
+}

@@ -20,6 +20,8 @@ enum Loss {
     RangeLongerThanHistory,
     /// Of three failed times, a backfill is running the first, and has yet to start the second under `Forbid`.
     RunningBackfill,
+    /// Six times have failed, and so has their backfill, which pushes some of them out of the history.
+    FailedBackfill,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -38,6 +40,7 @@ impl Loss {
         match self {
             Self::ThreeFailures | Self::FailuresAroundSuccess | Self::RunningBackfill => vec![0, 2, 4],
             Self::PartlyDoneRange => vec![0, 2, 4, 6, 8],
+            Self::FailedBackfill => Vec::from_iter(0..6),
             Self::RangeLongerThanHistory => Vec::from_iter(0..15),
         }
     }
@@ -58,12 +61,18 @@ fn timestamp(minute: u32) -> String {
     at(&time(minute)).format("%FT%TZ").to_string()
 }
 
+fn backfill(from_minute: u32, to_minute: u32) -> String {
+    format!("backfill task --from {} --to {}", timestamp(from_minute), timestamp(to_minute))
+}
+
 #[test]
 #[ignore = "slow"]
 fn with_missed_runs_all_following_the_advice_runs_each_lost_time_once() {
     use Loss::*;
     let mut rows = Vec::new();
-    for loss in [ThreeFailures, FailuresAroundSuccess, PartlyDoneRange, RangeLongerThanHistory, RunningBackfill] {
+    for loss in
+        [ThreeFailures, FailuresAroundSuccess, PartlyDoneRange, RangeLongerThanHistory, RunningBackfill, FailedBackfill]
+    {
         for policy in [Policy::Allow, Policy::Forbid] {
             for (follows_alert, waits) in [(false, false), (false, true), (true, false), (true, true)] {
                 rows.push(PeriodRow { loss, policy, follows_alert, waits });
@@ -109,10 +118,13 @@ async fn lose_times(loss: Loss, user: &mut User) -> Result<(), String> {
             user.cluster.set_fault(Fault::Exits).await;
         }
         user.cluster.pass_until("08:05:30").await;
+        if loss == Loss::FailedBackfill {
+            user.run(&backfill(0, 5)).await?;
+            user.cluster.pass_until_idle().await;
+        }
         user.cluster.set_fault(Fault::None).await;
     }
 
-    let backfill = |from, to| format!("backfill task --from {} --to {}", timestamp(from), timestamp(to));
     if loss == Loss::PartlyDoneRange {
         user.run(&backfill(2, 4)).await?;
         user.cluster.pass_until_idle().await;
