@@ -197,6 +197,11 @@ impl Run {
         self.outcome == RunOutcome::Succeeded && self.scheduled_time == at && is_since
     }
 
+    /// See [`Diagnosis::may_have_done_work`].
+    pub(crate) fn may_have_done_work(&self) -> bool {
+        self.cause.as_ref().is_some_and(Diagnosis::may_have_done_work)
+    }
+
     /// The kind of its cause, if that gives more information than the Job's own status.
     pub(crate) fn cause_kind(&self) -> Option<&'static str> {
         self.cause.as_ref().filter(|cause| cause.is_specific()).map(|cause| cause.kind.as_str())

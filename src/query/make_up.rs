@@ -11,7 +11,7 @@ use super::advice::{advise, suggest};
 use super::analysis::Analysis;
 use super::steps::Steps;
 use super::{Advice, Controller, Run, RunOutcome, RunSource, text};
-use crate::model::{Diagnosis, Policy, WallTime};
+use crate::model::{Policy, WallTime};
 use crate::plan::{Budget, MAX_BACKFILL_RUNS, RunId, UserTime};
 
 /// What a run was meant to do. Runs with equal work are made up for once.
@@ -68,16 +68,12 @@ pub(super) enum Rival<'a> {
     Request(&'a str),
 }
 
-/// Whether one backfill may make up for both runs. That of an active run is needed only if the user deletes its Job. A
-/// range may have as many times as a backfill takes.
+/// Whether one `backfill` command may make up for both runs. An active run needs it only if the user deletes its Job, so
+/// it shares none with a run that has ended. A range that was not split may already be too long for one command.
 fn can_share_command(one: &Run, other: &Run) -> bool {
     let is_active = |run: &Run| run.outcome == RunOutcome::Running;
     let has_range = one.through.is_some() || other.through.is_some();
     one.request == other.request && is_active(one) == is_active(other) && !has_range
-}
-
-fn may_have_done_work(run: &Run) -> bool {
-    run.cause.as_ref().is_some_and(Diagnosis::may_have_done_work)
 }
 
 impl Analysis<'_> {
@@ -85,6 +81,18 @@ impl Analysis<'_> {
     /// [lost times](Self::lost_times) that still need a backfill.
     pub(super) fn for_lost_runs(&self, explained: Option<&Run>, steps: &Steps<'_>) -> Vec<Advice> {
         let lost_times = self.lost_times();
+        let runs = self.runs_to_make_up(explained, &lost_times, steps);
+        let make_ups = self.joined_make_ups(runs, steps);
+        make_ups.iter().map(|(run, make_up)| self.describe_make_up(run, make_up)).collect()
+    }
+
+    /// One run for each piece of work, in the order in which to make up for them.
+    fn runs_to_make_up<'r>(
+        &self,
+        explained: Option<&'r Run>,
+        lost_times: &'r [Run],
+        steps: &Steps<'r>,
+    ) -> Vec<&'r Run> {
         let mut runs = steps.unstarted_runs().to_vec();
         if let Some(explained) = explained.filter(|run| run.is_problem()) {
             // If it is a range that has been split, its last time stands for it.
@@ -100,7 +108,11 @@ impl Analysis<'_> {
         let mut seen = BTreeSet::new();
         runs.retain(|run| seen.insert(self.work_of(run)));
         runs.retain(|run| !matches!(self.work_of(run), Work::Time(at) if seen.contains(&Work::Backfill(at))));
+        runs
+    }
 
+    /// How the work of each of `runs` gets done. Consecutive times share a backfill, which is paired with their first run.
+    fn joined_make_ups<'r>(&self, runs: Vec<&'r Run>, steps: &Steps<'_>) -> Vec<(&'r Run, MakeUp<'_>)> {
         let mut make_ups: Vec<(&Run, MakeUp<'_>)> = Vec::new();
         let mut times_in_last = 0;
         for run in runs {
@@ -118,7 +130,7 @@ impl Analysis<'_> {
                 times_in_last = 1;
             }
         }
-        make_ups.iter().map(|(run, make_up)| self.describe_make_up(run, make_up)).collect()
+        make_ups
     }
 
     /// Adds the times of `next` to `range`, if both are backfills and no time lies between them. A CronJob takes only
@@ -148,7 +160,7 @@ impl Analysis<'_> {
     /// How the work of `run` gets done once the user has taken the `steps`.
     pub(super) fn make_up(&self, run: &Run, steps: &Steps<'_>) -> MakeUp<'_> {
         let work = self.work_of(run);
-        let may_be_done = may_have_done_work(run);
+        let may_be_done = run.may_have_done_work();
         if matches!(work, Work::Manual(_)) {
             return if may_be_done { MakeUp::MayBeDone } else { MakeUp::RepeatCommand };
         }
@@ -226,7 +238,7 @@ impl Analysis<'_> {
     /// Whether a later backfill of the time of `run` may have done its work, although it has failed.
     fn may_be_backfilled(&self, run: &Run) -> bool {
         let mut later = self.recorded.iter().filter(|other| other.created() > run.created() && !self.is_manual(other));
-        later.any(|other| other.covers(run.scheduled_time) && other.outcome.is_failure() && may_have_done_work(other))
+        later.any(|other| other.covers(run.scheduled_time) && other.outcome.is_failure() && other.may_have_done_work())
     }
 
     /// Whether `other` has done or is doing the `work` of `run`.

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::analysis::Analysis;
-use super::{AsOf, CronJobSnapshot, Evidence, Health, Problem, RunOutcome};
+use super::{AsOf, CronJobSnapshot, Evidence, Health, Problem, Run, RunOutcome};
 use crate::health::{Assessment, Facts, HealthReason, assess};
-use crate::model::{Diagnosis, Reason, WallTime};
+use crate::model::{Reason, WallTime};
 use crate::plan::{RunId, UpstreamState};
 
 /// A failed or missed run that no later success has repaired.
@@ -104,10 +104,9 @@ impl Analysis<'_> {
 
     /// What speaks against repeating the run of `reason`.
     fn hindrance(&self, assessment: &Assessment, reason: &HealthReason) -> Option<Hindrance> {
-        let cause = reason.job.as_ref().and_then(|run| run.cause.as_ref());
         let stop = assessment.stop.as_ref().map(|stop| stop.health);
         let is_awaited = |name: &&Arc<str>| !self.has_upstream_succeeded(name, reason.run.at);
-        if cause.is_some_and(Diagnosis::may_have_done_work) {
+        if reason.job.as_deref().is_some_and(Run::may_have_done_work) {
             Some(Hindrance::MayBeDone)
         } else if self.needs_every_time() {
             Some(Hindrance::NeedsEveryTime)
