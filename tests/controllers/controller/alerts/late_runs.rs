@@ -45,6 +45,38 @@ async fn a_run_that_an_outage_has_delayed_past_a_success_is_reported() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_run_that_a_policy_has_delayed_past_a_success_is_reported() {
+    let due_at_0801 = || failing(BATCH, "1 8 * * *");
+    let mut forbidding = due_at_0801();
+    forbidding["spec"]["concurrencyPolicy"] = "Forbid".into();
+    for (policy, cronjob) in [
+        ("jitter", annotated(due_at_0801(), "jitter", "30m")),
+        ("pool", annotated(due_at_0801(), "pool", "db")),
+        ("after", annotated(due_at_0801(), "after", "other")),
+        ("Forbid", forbidding),
+    ] {
+        let scene = Scene::new(Mode::Adopted, BATCH, cronjob).await;
+        let mut other = annotated(BATCH.cronjob(DAILY, "3m", json!({})), "pool", "db");
+        other["metadata"]["name"] = "other".into();
+        scene.world.create(&other).await;
+        if policy == "Forbid" {
+            scene.runs_from("08:00:40", "complete", "50s").await;
+            scene.trigger("08:00:50", "blocker").await;
+            scene.runs_from("08:00:55", "fail", "5s").await;
+        }
+        scene.until("08:01:05").await;
+        scene.run_by_hand("meanwhile", "complete").await;
+
+        scene.until("08:35:00").await;
+        let listed = scene.listed().await;
+        assert_eq!((&listed["health"], scene.chat()), (&json!("Failing"), vec!["failed".into()]), "{policy}");
+        let history = scene.api.history(&scene.world);
+        assert!(history["lastFailure"]["delay"].as_u64() > Some(15), "{policy} did not delay the run: {history}");
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_trial_before_the_failure_does_not_count_towards_the_end_of_flapping() {
     for mode in MODES {
         let scene = Scene::new(mode, BATCH, failing(BATCH, "0,10,20,30,40 8 * * *")).await;
