@@ -33,7 +33,7 @@ pub(in crate::cli) struct TriggerArgs {
     #[arg(value_name = "NAME", required_unless_present = "failed", conflicts_with = "all_namespaces")]
     names: Vec<String>,
     /// Choose the CronJobs that have not succeeded since a scheduled run failed or was missed, unless they are running,
-    /// or a suspension or a policy holds them. It lists them and asks first.
+    /// a suspension or a policy holds them, their work may be done, or they need a backfill. It lists them and asks first.
     #[arg(long, conflicts_with = "logs")]
     failed: bool,
     /// With --failed, only CronJobs with these labels, for example team=shop.
