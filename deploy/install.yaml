@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
     pod-security.kubernetes.io/audit: restricted
     pod-security.kubernetes.io/enforce: restricted
     pod-security.kubernetes.io/warn: restricted
@@ -22,7 +22,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 ---
@@ -34,7 +34,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-leader-election
   namespace: cronjob-controller-system
 rules:
@@ -63,7 +63,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller
 rules:
 - apiGroups:
@@ -113,7 +113,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-diagnosis
 rules:
 - apiGroups:
@@ -133,7 +133,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-metrics-auth
 rules:
 - apiGroups:
@@ -157,7 +157,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-metrics-reader
 rules:
 - nonResourceURLs:
@@ -173,7 +173,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-status-reader
 rules:
 - nonResourceURLs:
@@ -190,7 +190,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-volcano
 rules:
 - apiGroups:
@@ -234,7 +234,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-leader-election
   namespace: cronjob-controller-system
 roleRef:
@@ -254,7 +254,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -273,7 +273,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-diagnosis
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -292,7 +292,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-metrics-auth
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -311,7 +311,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-volcano
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -330,7 +330,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-metrics
   namespace: cronjob-controller-system
 spec:
@@ -353,7 +353,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller
 value: 100000000
 ---
@@ -365,7 +365,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 spec:
@@ -388,14 +388,14 @@ spec:
         app.kubernetes.io/instance: cronjob-controller
         app.kubernetes.io/name: cronjob-controller
         app.kubernetes.io/part-of: cronjob-controller
-        app.kubernetes.io/version: 0.9.4
+        app.kubernetes.io/version: 0.10.0
     spec:
       automountServiceAccountToken: true
       containers:
       - args:
         - run
         - --logging-format=json
-        image: cronjob-controller:0.9.4
+        image: cronjob-controller:0.10.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -470,7 +470,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 spec:
@@ -489,7 +489,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.9.4
+    app.kubernetes.io/version: 0.10.0
   name: cronjob-controller-leader-election
 spec:
   distinguisherMethod:

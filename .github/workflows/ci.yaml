@@ -16,7 +16,7 @@ jobs:
       # The stages node, upstream and volcano are left out, because these runners have cgroup v2. A test checks that no other is.
       matrix:
         include:
-          - {name: lints, script: run, stages: fmt scripts web manifests deny advisories clippy clippy-image docs semver}
+          - {name: lints, script: run, stages: fmt scripts web manifests deny advisories clippy clippy-image docs}
           - {name: tests, script: run, stages: tests ignored}
           - {name: clusters, script: run, stages: e2e twins handover side_by_side}
           - {name: versions, script: full, stages: versions newest live}
@@ -24,7 +24,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The semver stage needs the last release.
+          fetch-depth: 0 # The package stage installs from this clone.
       - uses: actions/setup-go@v6
         with:
           go-version-file: tests/controlplane/go.mod

@@ -2,8 +2,8 @@ apiVersion: v2
 name: cronjob-controller
 description: Starts the Jobs of Kubernetes' and Volcano's CronJobs, in the place of the built-in controllers
 type: application
-version: 0.9.4
-appVersion: 0.9.4
+version: 0.10.0
+appVersion: 0.10.0
 # flowcontrol.apiserver.k8s.io/v1 came with 1.29.
 kubeVersion: ">=1.29.0-0"
 home: https://github.com/cronjob-controller/cronjob-controller

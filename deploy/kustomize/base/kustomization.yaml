@@ -13,4 +13,4 @@ resources:
   - service.yaml
 images:
   - name: cronjob-controller
-    newTag: 0.9.4
+    newTag: 0.10.0

@@ -254,8 +254,8 @@ fn the_histories_of_releases_0_8_and_0_9_are_read_and_written_without_loss() {
     }
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/histories");
     let read = |release| std::fs::read_to_string(format!("{folder}/{release}-histories.jsonl")).unwrap();
-    let lines = read("0.8.0") + &read("0.9.0") + &read("0.9.1") + &read("0.9.2") + &read("0.9.3");
-    assert_eq!(lines.lines().count(), 5 + 5 + 5 + 6 + 5);
+    let lines = ["0.8.0", "0.9.0", "0.9.1", "0.9.2", "0.9.3", "0.9.4"].map(read).concat();
+    assert_eq!(lines.lines().count(), 5 + 5 + 5 + 6 + 5 + 9);
     for line in lines.lines() {
         let Line { history } = serde_json::from_str(line).unwrap();
         let fields: serde_json::Value = history.get().parse().unwrap();
