@@ -151,7 +151,7 @@ impl<T> Deref for Cache<T> {
 }
 
 impl<T: Cached> Cache<T> {
-    pub(super) fn new(resource: ResourceKind, clock: &Clock) -> Self {
+    pub(crate) fn new(resource: ResourceKind, clock: &Clock) -> Self {
         let (store, subscribers, demanded, demanded_at, waits_for) = <(Store<T>, _, _, _, _)>::default();
         let status = CacheStatus { resource, health: ReflectorHealth::new(clock.mono()), synced: store.sync_state() };
         Self(Arc::new(Inner { store, status, subscribers, demanded, demanded_at, waits_for, clock: clock.clone() }))
