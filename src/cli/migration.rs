@@ -12,13 +12,14 @@ use super::config;
 use super::connection::{Connection, Targets, WriteArgs};
 use super::process::identity;
 use super::terminal::{self, Terminal};
-use super::values::{parse_key, parse_positive_duration};
+use super::values::{parse_key, parse_positive_duration, parse_zone};
 use crate::client::{Client, CommandReporter, CommandScope, DEFAULT_LEASE};
 use crate::clock::Clock;
 use crate::jobs::names::MANAGED_BY_US;
 use crate::migration::{self, Installation, Receivers, ReleaseOptions, UnfinishedJobs, Workload};
 use crate::model::ObjectKey;
 use crate::notify::NotificationConfig;
+use crate::schedule::Zone;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum MigrationCommand {
@@ -28,10 +29,13 @@ pub(super) enum MigrationCommand {
         /// Print the change instead of making it.
         #[arg(short, long, value_name = "FORMAT")]
         output: Option<Output>,
-        /// Adopt even if the controller has no leader or no permission, a policy is invalid, or admission
-        /// rejects its Jobs or Pods.
+        /// Adopt even if the controller has no leader or no permission, a policy is invalid, admission rejects its
+        /// Jobs or Pods, or the last run was in another time zone.
         #[arg(long)]
         force: bool,
+        /// The zone in which the controller runs CronJobs without spec.timeZone.
+        #[arg(long, value_name = "ZONE", default_value = "UTC", value_parser = parse_zone)]
+        default_time_zone: Zone,
         #[command(flatten)]
         change: Change,
         #[command(flatten)]
@@ -69,6 +73,9 @@ pub(super) enum MigrationCommand {
         /// copy in the leader's Pod, without checking those files.
         #[arg(long, value_name = "FILE", conflicts_with = "before_uninstall")]
         config: Option<PathBuf>,
+        /// The zone in which the controller runs CronJobs without spec.timeZone.
+        #[arg(long, value_name = "ZONE", default_value = "UTC", value_parser = parse_zone)]
+        default_time_zone: Zone,
         #[command(flatten)]
         cluster: Cluster,
     },
@@ -141,16 +148,17 @@ impl Cluster {
 pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
     let report = &Terminal::with_progress();
     match command {
-        MigrationCommand::Adopt { output: Some(Output::Patch), change, cluster, .. } => {
+        MigrationCommand::Adopt { output: Some(Output::Patch), force, default_time_zone, change, cluster } => {
             let (client, scope, _) = cluster.connect(None, report).await?;
-            for patch in migration::adoption_patches(&client, &scope, &change.targets.selection(), report).await? {
+            let (selection, required_zone) = (change.targets.selection(), (!force).then_some(default_time_zone));
+            for patch in migration::adoption_patches(&client, &scope, &selection, required_zone, report).await? {
                 terminal::print(format!("---\n{}", serde_saphyr::to_string(&patch)?).as_bytes())?;
             }
         }
-        MigrationCommand::Adopt { output: None, force, change, cluster } => {
+        MigrationCommand::Adopt { output: None, force, default_time_zone, change, cluster } => {
             let (client, scope, installation) = cluster.inspect(Some(&change), report).await?;
             let required = (!force).then_some(&installation);
-            migration::adopt(&client, &scope, &change.targets.selection(), required, report).await?;
+            migration::adopt(&client, &scope, &change.targets.selection(), required, default_time_zone, report).await?;
         }
         MigrationCommand::Release { wait, hand_back_jobs, without_policies, change, cluster } => {
             let unfinished = match wait {
@@ -162,7 +170,7 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
             let (client, scope, installation) = cluster.connect(Some(&change), report).await?;
             migration::release(&client, &scope, &change.targets.selection(), &installation, &options, report).await?;
         }
-        MigrationCommand::Doctor { before_uninstall, config, cluster } => {
+        MigrationCommand::Doctor { before_uninstall, config, default_time_zone, cluster } => {
             let given = config.as_deref().map(config::notifications).transpose()?;
             let (client, scope, installation) = if before_uninstall {
                 cluster.connect(None, report).await?
@@ -173,7 +181,8 @@ pub(super) async fn execute(command: MigrationCommand) -> anyhow::Result<()> {
                 migration::check_uninstall(&client, &scope, &installation, report).await?;
             } else {
                 let receivers = receivers(&client, &installation, given, report).await;
-                migration::check_installation(&client, &scope, &installation, &receivers, report).await?;
+                migration::check_installation(&client, &scope, &installation, &receivers, default_time_zone, report)
+                    .await?;
             }
             if report.finish().is_ok() {
                 report.info(match report.warnings() {

@@ -41,6 +41,7 @@ pub(crate) async fn check_installation(
     scope: &CommandScope,
     installation: &Installation,
     receivers: &anyhow::Result<Receivers>,
+    default_time_zone: Zone,
     report: &dyn CommandReporter,
 ) -> anyhow::Result<()> {
     check_version(client, report).await?;
@@ -85,6 +86,7 @@ pub(crate) async fn check_installation(
     check_logs(&cronjobs, report);
     check_bursts(&cronjobs, &jobs, read_at, report);
     check_active_lists(&cronjobs, &jobs, read_at, report);
+    check_zones(&cronjobs, default_time_zone, report);
     for pod in scope.pods_held_too_long(client, &jobs, installation, report).await {
         pod.report(client, installation, report);
     }
@@ -102,7 +104,7 @@ pub(crate) async fn check_installation(
     check_heartbeat(&cronjobs, receivers, report);
     let calendars = read_calendars(client, &cronjobs, report).await;
     for calendar in calendars.values() {
-        let ending = calendar.ending(installation.clock.wall(), Zone::UTC);
+        let ending = calendar.ending(installation.clock.wall(), default_time_zone);
         calendar.warnings.iter().chain(&ending).for_each(|problem| report.warning(problem.to_string()));
     }
     for entry in &cronjobs {
@@ -133,6 +135,15 @@ fn check_active_lists(cronjobs: &[CronJobRecord], jobs: &[JobEntry], read_at: Wa
             && let Some(warning) = unlisted_job_warning(cronjob, job, read_at)
         {
             report.warning(format!("{cronjob}: {warning}"));
+        }
+    }
+}
+
+/// Warns about each CronJob that `adopt` would reject for its time zone. Nothing rejects an adoption in its manifest.
+fn check_zones(cronjobs: &[CronJobRecord], default_time_zone: Zone, report: &dyn CommandReporter) {
+    for entry in cronjobs {
+        if let Some(why) = entry.zone_obstacle(default_time_zone) {
+            report.warning(format!("{entry} would run at other times if it were adopted: {why}"));
         }
     }
 }

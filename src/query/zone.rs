@@ -1,25 +1,69 @@
 //! Detects that another controller interprets a schedule without `spec.timeZone` in a different time zone than this
 //! program assumes. Its Jobs then appear at unexpected times, and the expected times must not be reported as missed.
+//! Adopting such a CronJob would move its runs.
 //!
 //! With a named zone, the two may still have different data about it. That only adds a note to the explanation.
 
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
-use super::{AsOf, Controller, CronJobSnapshot, Run};
+use super::{AsOf, Controller, CronJobRecord, CronJobSnapshot, Run};
+use crate::api::rfc3339;
 use crate::model::WallTime;
-use crate::plan::{source, stable_hash};
-use crate::schedule::TZDB_VERSION;
+use crate::plan::{Times, fingerprint, source, stable_hash, times_of};
+use crate::schedule::{TZDB_VERSION, Zone};
 
 /// No two time zones differ by more than this.
 const LARGEST_DIFFERENCE: TimeDelta = TimeDelta::hours(26);
 
-impl CronJobSnapshot {
+/// Whether a run that was scheduled `at` that time shows that its controller has other `times` than we have. A run
+/// from before the schedule was `edited` shows nothing, and the times of an `@every` schedule depend on no zone.
+fn contradicts(times: &Times, local: Zone, at: WallTime, edited: Option<WallTime>) -> bool {
+    times.interval_s().is_none() && Some(at) > edited && !includes(times, local, at)
+}
+
+fn includes(times: &Times, local: Zone, at: WallTime) -> bool {
+    times.next(at - TimeDelta::seconds(1), local) == Some(at)
+}
+
+impl CronJobRecord {
     /// Whether it has `spec.timeZone`, or `TZ` or `CRON_TZ` in its schedule.
     pub(super) fn names_time_zone(&self) -> bool {
-        self.cronjob.spec.time_zone.is_some() || self.cronjob.spec.schedule.contains("TZ")
+        self.spec.time_zone.is_some() || self.spec.schedule.contains("TZ")
     }
 
+    /// Why adoption would move its runs, if its last run shows that the built-in controller has another zone than
+    /// `local`, which is that of our controller.
+    pub(crate) fn zone_obstacle(&self, local: Zone) -> Option<String> {
+        if self.names_time_zone() || self.controller == Controller::Ours {
+            return None;
+        }
+        let last_run = self.status.last_schedule_time?;
+        // The built-in controller ignores the annotation `schedules`, but ours may have run it before a release.
+        for cronjob in [&self.without_policy(), &**self] {
+            if !contradicts(&times_of(cronjob, local).ok()?, local, last_run, self.schedule_unchanged_since()) {
+                return None;
+            }
+        }
+        Some(format!(
+            "it has no spec.timeZone, and its last run, at {}, is not on its schedule in {}. Set spec.timeZone to the \
+             built-in controller's zone. If this controller has that zone already, pass it as --default-time-zone",
+            rfc3339(last_run, 0),
+            local.name()
+        ))
+    }
+
+    /// The earliest time since which the schedule is known to be the same. The time of a field manager also moves when
+    /// it changes another field, so the run history of an observed CronJob often knows an earlier one.
+    fn schedule_unchanged_since(&self) -> Option<WallTime> {
+        let history = self.history.get();
+        let is_observed_schedule = history.scheduling.observed_schedule == Some(fingerprint(self));
+        let by_history = history.scheduling.observed.max(history.edited_at()).filter(|_| is_observed_schedule);
+        by_history.into_iter().chain(self.schedule_written_at).min()
+    }
+}
+
+impl CronJobSnapshot {
     /// Whether it would run at other times in a time zone that differs by whole hours.
     pub(super) fn depends_on_zone(&self, as_of: AsOf) -> bool {
         let policy = self.cronjob.policy();
@@ -40,7 +84,7 @@ impl Analysis<'_> {
 
     /// The [run that is off the schedule](Self::off_schedule_run), if the CronJob leaves its zone to the controller.
     pub(crate) fn unexpected_run(&self) -> Option<&Run> {
-        if self.snapshot.names_time_zone() { None } else { self.off_schedule_run() }
+        if self.snapshot.cronjob.names_time_zone() { None } else { self.off_schedule_run() }
     }
 
     /// The newest scheduled run with a Job, if another controller has started it and the schedule does not include its
@@ -49,20 +93,13 @@ impl Analysis<'_> {
         if self.snapshot.cronjob.controller != Controller::Other {
             return None;
         }
-        // The times of an `@every` schedule do not depend on the zone.
-        if self.pending_runs.as_ref().ok()?.times().interval_s().is_some() {
-            return None;
-        }
+        let pending_runs = self.pending_runs.as_ref().ok()?;
         let run = self.scheduled().find(|run| run.job.is_some())?;
-        if Some(run.scheduled_time) <= self.history().edited_at() {
-            return None;
-        }
-        (!self.is_on_schedule(run.scheduled_time)).then_some(run)
+        contradicts(pending_runs.times(), self.zone, run.scheduled_time, self.history().edited_at()).then_some(run)
     }
 
     fn is_on_schedule(&self, at: WallTime) -> bool {
-        let Ok(pending_runs) = &self.pending_runs else { return false };
-        pending_runs.times_after(at - TimeDelta::seconds(1)).next() == Some(at)
+        self.pending_runs.as_ref().is_ok_and(|pending_runs| includes(pending_runs.times(), self.zone, at))
     }
 
     /// A note if another controller's newest Job is exactly an hour off a schedule with a named zone. That happens when
@@ -70,7 +107,7 @@ impl Analysis<'_> {
     pub(super) fn zone_data_note(&self) -> Option<String> {
         // Zones such as UTC have had one offset in every version of the data.
         let has_rules = self.zone.next_change(WallTime::MIN_UTC).is_some();
-        if !self.snapshot.names_time_zone() || !has_rules {
+        if !self.snapshot.cronjob.names_time_zone() || !has_rules {
             return None;
         }
         let run = self.off_schedule_run()?;

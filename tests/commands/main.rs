@@ -19,6 +19,7 @@ mod plugin;
 mod process;
 mod release;
 mod retries;
+mod zones;
 
 // The benchmark includes `tests/support`. A second copy would hand out the same ports.
 use load::bench::support;
