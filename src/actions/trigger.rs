@@ -89,7 +89,7 @@ async fn run_through_controller(
         let evidence = Evidence::read(target.client, &CronJobSnapshot { jobs: None, ..target.snapshot.clone() }).await;
         let reasons = ["FailedCreate", "RequestRejected", "RequestWaiting"].into_iter();
         let mut events = reasons.flat_map(|reason| evidence.events(&uid, reason));
-        rejection = events.find(|event| event.message.contains(&id)).map(|event| event.message.clone());
+        rejection = events.find(|event| event.message.unmasked().contains(&id)).map(|event| event.message.to_string());
     }
     let removal = target.remove_request().await;
     if let Err(error) = &removal {

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::time::{parse_rfc3339, rfc3339};
-use crate::model::{ObjectKey, WallTime};
+use crate::model::{ClusterText, ObjectKey, WallTime};
 
 /// The error for an object that could not be decoded.
 #[derive(Debug, thiserror::Error)]
@@ -60,6 +60,12 @@ fn object_name(text: &str) -> String {
     let value: serde_json::Value = serde_json::from_str(text).unwrap_or_default();
     let part = |name: &str| value["metadata"][name].as_str().unwrap_or("?").to_owned();
     format!("{}/{}", part("namespace"), part("name"))
+}
+
+impl<'de> Deserialize<'de> for ClusterText {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self::received_whole(&String::deserialize(deserializer)?))
+    }
 }
 
 /// Deserializes `null` as the default value. For use with `#[serde(deserialize_with)]`.

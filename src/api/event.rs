@@ -4,7 +4,8 @@ use serde::Deserialize;
 
 use super::Meta;
 use super::decode::{DecodeError, decode};
-use crate::model::{Job, StoredEvent, WallTime, shortened};
+use crate::mask::Mask;
+use crate::model::{ClusterText, Job, StoredEvent, WallTime};
 
 const MAX_MESSAGE_BYTES: usize = 600;
 
@@ -68,13 +69,15 @@ impl StoredEvent {
         format!("involvedObject.kind=PodGroup,involvedObject.name={}-{},type=Normal", job.key.name, job.uid)
     }
 
-    pub(crate) fn decode(text: &str) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(text: &str, mask: &Mask) -> Result<Self, DecodeError> {
         let wire: Wire = decode("Event", text)?;
         let (metadata, series) = (wire.metadata, wire.series.unwrap_or_default());
         let first = wire.first_timestamp.or(wire.event_time).or(metadata.creation_time()).unwrap_or_default();
         let message = wire.message.unwrap_or_default();
         let message = message.trim_start_matches("(combined from similar events): ");
         let message = status_message(message).unwrap_or_else(|| message.to_owned());
+        let mut message = ClusterText::received(&message, MAX_MESSAGE_BYTES);
+        message.set_mask(mask);
         Ok(Self {
             key: metadata.key(),
             uid: metadata.uid(),
@@ -85,7 +88,7 @@ impl StoredEvent {
             object_name: wire.involved_object.name,
             is_warning: wire.r#type.as_deref() == Some("Warning"),
             reason: wire.reason.unwrap_or_default(),
-            message: shortened(message, MAX_MESSAGE_BYTES),
+            message,
             count: series.count.or(wire.count).unwrap_or(1),
             first,
             last: series.last_observed_time.or(wire.last_timestamp).unwrap_or(first),

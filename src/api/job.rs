@@ -15,8 +15,8 @@ use super::meta::Meta;
 use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
-    CREATED_BY_ANNOTATION, Deletion, Finish, Flavor, JOB_CONTROLLER_NAME, Job, JobObject, JobProgress, JobState,
-    POOL_LABEL, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
+    CREATED_BY_ANNOTATION, ClusterText, Deletion, Finish, Flavor, JOB_CONTROLLER_NAME, Job, JobObject, JobProgress,
+    JobState, POOL_LABEL, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
 };
 
 const MAX_REASON_BYTES: usize = 64;
@@ -227,11 +227,14 @@ fn count(value: &Value) -> u32 {
 
 /// Returns the truncated reason and message of a condition or a Volcano phase named `kind`. An empty one is derived
 /// from `kind`.
-fn reason_and_message(kind: &str, reason: &Value, message: &Value) -> (Box<str>, Box<str>) {
+fn reason_and_message(kind: &str, reason: &Value, message: &Value) -> (Box<str>, ClusterText) {
     let text = |value: &Value| value.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
-    let message = text(message).unwrap_or_else(|| format!("The Job is {kind}"));
+    let message = match text(message) {
+        Some(message) => ClusterText::received(&message, MAX_MESSAGE_BYTES),
+        None => format!("The Job is {kind}").into(),
+    };
     let reason = text(reason).unwrap_or_else(|| kind.to_owned());
-    (shortened(reason, MAX_REASON_BYTES).into(), shortened(message, MAX_MESSAGE_BYTES).into())
+    (shortened(reason, MAX_REASON_BYTES).into(), message)
 }
 
 impl StatusSummary {

@@ -13,7 +13,7 @@ use super::decode::{DecodeError, decode, decode_field, or_default};
 use super::job_policy::condition_status;
 use super::{Meta, Page};
 use crate::model::{
-    self, COMPLETION_INDEX, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod, PodCondition, PodPhase,
+    self, COMPLETION_INDEX, ClusterText, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod, PodCondition, PodPhase,
     TRACKING_FINALIZER, Termination, WallTime,
 };
 
@@ -140,7 +140,7 @@ pub(crate) struct Status {
     #[serde(deserialize_with = "or_default")]
     pub(crate) phase: Box<str>,
     pub(crate) reason: Box<str>,
-    pub(crate) message: Box<str>,
+    pub(crate) message: ClusterText,
     #[serde(deserialize_with = "or_default")]
     pub(crate) conditions: Vec<Condition>,
     #[serde(deserialize_with = "or_default")]
@@ -155,7 +155,7 @@ pub(crate) struct Condition {
     pub(crate) r#type: Box<str>,
     pub(crate) status: Box<str>,
     pub(crate) reason: Box<str>,
-    pub(crate) message: Box<str>,
+    pub(crate) message: ClusterText,
     pub(crate) last_transition_time: Option<WallTime>,
 }
 
@@ -184,7 +184,7 @@ pub(crate) struct State {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Detail {
     pub(crate) reason: Box<str>,
-    pub(crate) message: Box<str>,
+    pub(crate) message: ClusterText,
     #[serde(deserialize_with = "or_default")]
     pub(crate) exit_code: i32,
     pub(crate) started_at: Option<WallTime>,

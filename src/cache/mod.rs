@@ -48,7 +48,7 @@ pub(crate) struct Needs {
     pub(crate) job_scope: Option<Mandate>,
     /// Whether Pods are kept for diagnosing failed runs.
     pub(crate) diagnosis: bool,
-    /// Masks the termination messages of those Pods.
+    /// Masks the messages in Pods, Jobs and events.
     pub(crate) mask: Mask,
 }
 
@@ -134,12 +134,13 @@ impl Caches {
         // allocator does not return that memory.
         let after = Some(self.jobs[Flavor::Kubernetes as usize].status().clone());
         self.all_pods.run(source, watch, WatchConfig { after, ..WatchConfig::new(3, decode) });
+        let mask = self.needs.mask.clone();
         let events = WatchConfig {
             selector: "?fieldSelector=type%3DWarning".to_owned(),
             is_optional: true,
             timeout: Some(EVENT_WATCH_TIMEOUT),
             variant: Variant { lacks_bookmarks: true, ..Variant::default() },
-            ..WatchConfig::new(6, StoredEvent::decode)
+            ..WatchConfig::new(6, move |text| StoredEvent::decode(text, &mask))
         };
         self.events.run(source, watch, events);
         let selector = format!("?labelSelector={CALENDAR_LABEL}%3Dtrue");
@@ -147,11 +148,13 @@ impl Caches {
     }
 
     fn job_watch(&self, flavor: Flavor) -> WatchConfig<JobObject> {
-        let summary = WatchConfig::new(1, move |text| decode_job_object(flavor, text));
+        let mask = self.needs.mask.clone();
+        let summary = WatchConfig::new(1, move |text| Ok(decode_job_object(flavor, text)?.masked_by(&mask)));
         if flavor != Flavor::Kubernetes || !self.needs.batch_jobs {
             return summary;
         }
         let (job_scope, no_template) = (self.needs.job_scope.clone(), Arc::new(PodTemplate::default()));
+        let mask = self.needs.mask.clone();
         let decode = move |text: &str| {
             let (job, mut batch) = decode_whole_job(text)?;
             if batch.finished() || !job_scope.as_ref().is_some_and(|job_scope| job_scope.covers(&batch)) {
@@ -161,7 +164,7 @@ impl Caches {
                 strip_finished_job(&mut batch);
             }
             (batch.key, batch.uid) = (job.key.clone(), job.uid.clone());
-            Ok(JobObject { batch: Some(Arc::new(batch)), ..job })
+            Ok(JobObject { batch: Some(Arc::new(batch)), ..job.masked_by(&mask) })
         };
         // If the full decoding fails, the summary is still stored, so that the Job stays visible to its CronJob.
         WatchConfig {

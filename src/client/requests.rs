@@ -49,7 +49,7 @@ pub(crate) struct Client {
     pub(crate) dry_run: DryRun,
     pub(crate) field_manager: String,
     pub(crate) identity: RequestIdentity,
-    /// Masks the output of containers that is read for a diagnosis.
+    /// Masks the output of containers and the events that are read for a diagnosis.
     pub(crate) mask: Mask,
     /// Every list is a step of it.
     pub(crate) progress: Progress,

@@ -41,6 +41,7 @@ use super::ticket::{Lane, Ticket, Urgency};
 use super::trace::RequestTrace;
 use super::validity::Validity;
 use crate::clock::Clock;
+use crate::mask::Mask;
 use crate::model::ApiFailure;
 use crate::util::lock;
 use crate::waits::Stage;
@@ -106,6 +107,8 @@ struct Inner {
     /// The write gate, which is open while this process holds the leader Lease. `None` allows writes at any time.
     gate: Option<Validity>,
     stop: OnceLock<CancellationToken>,
+    /// The administrator's patterns, for the messages of failures.
+    mask: OnceLock<Mask>,
 }
 
 impl ApiClient {
@@ -137,10 +140,19 @@ impl ApiClient {
         let slots = Slots::new(Limit::new(options.concurrency), metrics.lanes.clone());
         let rate = options.rate.map(|rate| RateLimiter::new(&clock, rate));
         let permits = Permits::new(clock.clone(), metrics.lanes.clone());
-        let stop = OnceLock::new();
-        Self {
-            inner: Arc::new(Inner { client, connection, clock, permits, slots, rate, metrics, options, gate, stop }),
-        }
+        let (stop, mask) = (OnceLock::new(), OnceLock::new());
+        let inner = Inner { client, connection, clock, permits, slots, rate, metrics, options, gate, stop, mask };
+        Self { inner: Arc::new(inner) }
+    }
+
+    /// Applies the patterns of `mask` to the message of each failure, besides the built-in rules.
+    pub(crate) fn mask_with(&self, mask: Mask) {
+        self.inner.mask.get_or_init(|| mask);
+    }
+
+    /// See [`Self::mask_with`].
+    pub(crate) fn mask(&self) -> &Mask {
+        self.inner.mask.get_or_init(Mask::default)
     }
 
     /// Sets the token that asks this process to stop.
@@ -277,6 +289,9 @@ impl Inner {
             let Ok(slot) = timeout_at(deadline, self.enter(&pending.ticket, &pending.trace)).await else { break };
             self.metrics.on_retry(failure.code, &request.method, &self.options.host);
             result = self.attempt(&request, &pending, slot, deadline).await;
+        }
+        if let (Err(failure), Some(mask)) = (&mut result, self.mask.get()) {
+            failure.message.set_mask(mask);
         }
         result
     }

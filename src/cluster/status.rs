@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::model::{ApiFailure, LONGEST_MESSAGE_BYTES, shortened};
+use crate::model::{ApiFailure, ClusterText};
 
 /// How many bytes of a body that is not a `Status`, such as a proxy's error page, are kept as the message.
 const MAX_FOREIGN_TEXT: usize = 512;
@@ -52,7 +52,7 @@ impl ApiFailure {
                 .reason
                 .filter(|reason| !reason.is_empty() && is_credible(reason))
                 .unwrap_or_else(|| reason_of(code).into()),
-            message: shortened(status.message.unwrap_or_default(), LONGEST_MESSAGE_BYTES).into(),
+            message: ClusterText::received_whole(&status.message.unwrap_or_default()),
             namespace_terminating: causes.iter().any(|cause| cause.reason.as_deref() == Some("NamespaceTerminating")),
             retry_after: details
                 .retry_after_seconds
@@ -86,14 +86,14 @@ fn reason_of(code: u16) -> &'static str {
 }
 
 /// The message for a body that is not a `Status`.
-fn foreign_text(code: u16, body: &[u8]) -> Box<str> {
+fn foreign_text(code: u16, body: &[u8]) -> ClusterText {
     if code == 404 {
         return "the server could not find the requested resource".into();
     }
-    let text = String::from_utf8_lossy(body.get(..MAX_FOREIGN_TEXT).unwrap_or(body));
+    let text = String::from_utf8_lossy(body);
     match text.trim() {
         "" => format!("the server responded with status {code}").into(),
-        text => text.into(),
+        text => ClusterText::received(text, MAX_FOREIGN_TEXT),
     }
 }
 
@@ -102,6 +102,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::model::LONGEST_MESSAGE_BYTES;
 
     #[test]
     fn a_status_is_parsed_with_its_causes_and_retry_after() {
@@ -144,6 +145,6 @@ mod tests {
         let proxy = ApiFailure::from_status(502, b"<html>bad gateway</html>");
         assert_eq!(&*proxy.message, "<html>bad gateway</html>");
         assert_eq!(&*ApiFailure::from_status(500, b"").message, "the server responded with status 500");
-        assert_eq!(ApiFailure::from_status(500, &[0xff; 9000]).message.chars().count(), MAX_FOREIGN_TEXT);
+        assert!(ApiFailure::from_status(500, &[0xff; 9000]).message.len() <= MAX_FOREIGN_TEXT);
     }
 }

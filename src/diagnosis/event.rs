@@ -6,7 +6,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{PodAttempt, text};
-use crate::model::{CauseDetail, Diagnosis, FailureKind, StoredEvent, WallTime};
+use crate::model::{CauseDetail, Diagnosis, FailureKind, StoredEvent, WallTime, webhook_denial};
 
 /// The scheduler finds no node for the Pod.
 pub(super) const SCHEDULING_REASONS: [&str; 1] = ["FailedScheduling"];
@@ -73,7 +73,8 @@ impl StoredEvent {
     }
 
     pub(super) fn is_failed_pull_of(&self, image: &str) -> bool {
-        self.reason == "Failed" && self.message.starts_with("Failed to pull image ") && self.message.contains(image)
+        let message = self.message.unmasked();
+        self.reason == "Failed" && message.starts_with("Failed to pull image ") && message.contains(image)
     }
 
     /// When this Warning stops being valid. Kubernetes never withdraws one, but repeats it while the problem lasts,
@@ -95,7 +96,7 @@ impl StoredEvent {
         if let Some(missing) = warnings.iter().find_map(|event| text::missing_object(&event.message)) {
             return Some(missing);
         }
-        let specific = warnings.iter().find(|event| !event.message.starts_with(MOUNT_TIMEOUT));
+        let specific = warnings.iter().find(|event| !event.message.unmasked().starts_with(MOUNT_TIMEOUT));
         let newest = specific.or(warnings.first())?;
         if count == 1 && !newest.is_never_repeated() {
             return None;
@@ -104,7 +105,7 @@ impl StoredEvent {
     }
 
     fn is_never_repeated(&self) -> bool {
-        self.reason == ATTACH_REASON && self.message.starts_with("Multi-Attach error")
+        self.reason == ATTACH_REASON && self.message.unmasked().starts_with("Multi-Attach error")
     }
 
     /// Why the Job's controller cannot create a Pod, if this event reports that.
@@ -117,9 +118,9 @@ impl StoredEvent {
         }
         let why = match self.message.split_once(" is forbidden: ") {
             Some((_, why)) => why,
-            None => self.message.as_str(),
+            None => &self.message,
         };
-        let message = text::policy_denial(&self.message).unwrap_or_else(|| text::head(why));
+        let message = text::head(webhook_denial(&self.message).as_deref().unwrap_or(why));
         Some(Diagnosis { message: Some(message), ..FailureKind::PodRejected.into() })
     }
 

@@ -26,12 +26,13 @@ enum Kind {
 impl Kind {
     /// The probe's output, if `event` is the kubelet's Warning that a probe of this kind failed.
     fn result(self, event: &StoredEvent) -> Option<&str> {
-        match (self, &*event.reason) {
-            (Self::Liveness, "Unhealthy") => event.message.strip_prefix("Liveness probe failed:"),
-            (Self::Startup, "Unhealthy") => event.message.strip_prefix("Startup probe failed:"),
-            (Self::PostStart, "FailedPostStartHook") => Some(""),
-            _ => None,
-        }
+        let prefix = match (self, &*event.reason) {
+            (Self::Liveness, "Unhealthy") => "Liveness probe failed:",
+            (Self::Startup, "Unhealthy") => "Startup probe failed:",
+            (Self::PostStart, "FailedPostStartHook") => return Some(""),
+            _ => return None,
+        };
+        event.message.unmasked().starts_with(prefix).then(|| event.message.trim_start_matches(prefix))
     }
 }
 

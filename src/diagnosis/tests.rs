@@ -102,7 +102,7 @@ fn attempt(pod: &Value) -> PodAttempt {
 fn event(object: &str, reason: &str, message: &str, count: u32) -> Arc<StoredEvent> {
     let event = json!({"involvedObject": {"uid": object}, "reason": reason, "message": message, "count": count,
         "firstTimestamp": time(1)});
-    StoredEvent::decode(&event.to_string()).unwrap().into()
+    StoredEvent::decode(&event.to_string(), &Default::default()).unwrap().into()
 }
 
 /// The diagnosed cause as users read it, or an empty string.
@@ -269,7 +269,34 @@ fn a_denial_by_kyverno_keeps_the_policy_and_its_reason_but_not_the_name_of_the_p
         );
         assert_eq!(
             sentence(None, &[], &[event("job", "FailedCreate", &message, 1)]),
-            format!("The Pod cannot be created: a policy blocked it: needs-owner: has-owner-label: {reason}")
+            format!(
+                "The Pod cannot be created: webhook validate.kyverno.svc-fail: needs-owner: has-owner-label: {reason}"
+            )
         );
     }
+}
+
+#[test]
+fn a_denial_by_any_webhook_keeps_its_name_and_its_reason() {
+    let reason = "Policy needs-owner failed: Give each Pod the label owner, with the name of the team that is on call for \
+                  it, and the label cost-centre as well";
+    let message =
+        format!("Error creating: admission webhook \"vpol.validate.kyverno.svc-fail\" denied the request: {reason}.");
+    assert_eq!(
+        sentence(None, &[], &[event("job", "FailedCreate", &message, 1)]),
+        format!("The Pod cannot be created: webhook vpol.validate.kyverno.svc-fail: {reason}")
+    );
+}
+
+#[test]
+fn a_message_is_classified_before_a_pattern_masks_it() {
+    let mask = crate::mask::Mask::new(&["not found|low on".to_owned()]).0;
+    let cause = |pod: Value| PodAttempt::decode(&pod.to_string(), &mask).unwrap().problem.unwrap().diagnosis;
+    let missing = cause(pod("Pending", waiting("CreateContainerConfigError", "secret \"db\" not found")));
+    assert_eq!((missing.kind, missing.object.as_deref()), (FailureKind::MissingSecret, Some("db")));
+
+    let evicted = with(pod("Failed", running()), "status", "reason", json!("Evicted"));
+    let evicted = cause(with(evicted, "status", "message", json!("The node was low on resource: memory")));
+    assert_eq!(evicted.detail, Some(CauseDetail::NodeMemory));
+    assert_eq!(evicted.message.as_deref(), Some("The node was *** resource: memory"));
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::failure;
 use crate::diagnosis::{FailedContainer, JobFindings};
+use crate::mask::Mask;
 use crate::model::{
     CronJobSelector, Flavor, Job, JobObject, NotificationKind, NotificationRoute, ObjectKey, OutputLimits, Recipient,
     Uid, WallTime,
@@ -115,8 +116,8 @@ impl Sources for FixedSources {
         false
     }
 
-    fn mask_again(&self, _output: &str) -> Option<String> {
-        None
+    fn mask(&self) -> Mask {
+        Mask::default()
     }
 
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {

@@ -158,7 +158,7 @@ impl StepError {
 /// Whether `failure` means that the object of a patch or a deletion no longer exists. If another object has taken its
 /// name, the API server rejects a patch that carries the old uid with a 422, as an attempt to change `metadata.uid`.
 pub(crate) fn target_is_gone(failure: &ApiFailure) -> bool {
-    let would_change_uid = failure.code == 422 && failure.message.contains("metadata.uid: Invalid value");
+    let would_change_uid = failure.code == 422 && failure.message.unmasked().contains("metadata.uid: Invalid value");
     failure.is_not_found() || failure.is_other_uid() || would_change_uid
 }
 

@@ -25,13 +25,13 @@ pub(super) fn fallback(
         return None;
     }
     let mut status = rejected.clone();
-    if failure.message.contains(NO_SUCCESS_CRITERIA) {
+    if failure.message.unmasked().contains(NO_SUCCESS_CRITERIA) {
         status.conditions.retain(|entry| &*entry.condition_type != condition::SUCCESS_CRITERIA_MET);
     }
-    if failure.message.contains(START_TIME_REQUIRED) {
+    if failure.message.unmasked().contains(START_TIME_REQUIRED) {
         status.start_time.get_or_insert(now);
     }
-    if failure.message.contains(START_TIME_IMMUTABLE) {
+    if failure.message.unmasked().contains(START_TIME_IMMUTABLE) {
         status.start_time = stored.start_time.or(status.start_time);
     }
     (status != *rejected).then_some(status)

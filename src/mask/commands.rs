@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::model::first_error_word;
+use crate::util::error_words::first_error_word;
 use crate::util::pattern::Pattern;
 
 /// The first capture group is certainly a command line.
@@ -14,8 +14,8 @@ static COMMANDS: [Pattern; 2] = [
     ),
     // A command in quotes, as an exception or a dump of an object has it.
     Pattern::new(
-        r#"(?i) (?: \b|_ ) (?: command | cmd | cmdline | exec | execute | program | args | argv ) (?:\x20line)?
-           (?: [\\'"]* \x20? [:=(] \x20? | \x20 )
+        r#"(?i) (?: \b|_ ) (?: command | cmd | cmdline | exec | execute | executable\x20file | program | args | argv )
+           (?:\x20line)? (?: [\\'"]* \x20? [:=(] \x20? | \x20 )
            (?: \\" ([\w./][^\n]*?) \\" (?:[\s,:)}"]|$) | " ([\w./'][^\n]*?) " (?:[,:)}]|\x20[a-z]{3}|$)
              | ' ([\w./"][^\n]*?) ' (?:[,:)}]|\x20[a-z]{3}|$) | ` ([^\n`]+) ` )"#,
     ),
@@ -46,7 +46,7 @@ static CANDIDATES: [Pattern; 3] = [
 ];
 
 /// The first capture group holds arguments.
-static ARGUMENTS: [Pattern; 4] = [
+static ARGUMENTS: [Pattern; 5] = [
     // A list of strings that is named like a command, or that has an option.
     Pattern::new(
         r#"(?i) (?: command | cmd | args
@@ -58,6 +58,8 @@ static ARGUMENTS: [Pattern; 4] = [
            ( (?: \\?['"] [^\s'"-][^\s'"]* ['"] ,? \s* ){0,3} \\?['"] --?[a-zA-Z] [^\n'"]* ['"] [,\x20]
              (?: '[^\n']*' | "[^\n"]*" | [\s,\\\w] )+ )"#,
     ),
+    // The runtime repeats a command line that was given as the path of one program.
+    Pattern::new(r#"": \x20 stat \x20 [^\s:]+ \x20 ([^\n]+) : \x20 no\x20such\x20file"#),
     // Two options that commonly take a password.
     Pattern::new(r#"\x20 -p ([^\s'"]* [A-Z\d] [^\s'"]{3,})"#),
     Pattern::new(r#"\x20 (?:-u|--user) [\x20=] ['"]? ([^\s:'"]+ : [^\s'"]+)"#),

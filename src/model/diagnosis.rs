@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use crate::mask::Mask;
+
 use super::UnreadLog;
 use super::run::named;
 
@@ -162,6 +164,19 @@ impl From<FailureKind> for Diagnosis {
 }
 
 impl Diagnosis {
+    /// A copy in which `mask` has been applied to the message and the output, or `None` if it finds nothing more to mask.
+    pub(super) fn masked_again(&self, mask: &Mask) -> Option<Self> {
+        let message = self.message.as_deref().and_then(|message| mask.update_message(message));
+        let output = self.termination_message.as_deref().and_then(|output| mask.update(output));
+        if message.is_none() && output.is_none() {
+            return None;
+        }
+        let mut copy = self.clone();
+        copy.message = message.map(Into::into).or(copy.message);
+        copy.termination_message = output.map(Into::into).or(copy.termination_message);
+        Some(copy)
+    }
+
     /// The `job_reason` of a Volcano Job that waits to be resumed.
     pub(crate) const ABORTED: &str = "Aborted";
 

@@ -1,7 +1,7 @@
 //! Kubernetes Events: those that are read to diagnose a run ([`StoredEvent`]), and the content of those that the
 //! controllers emit ([`EventContent`]).
 
-use super::{ObjectKey, Uid, WallTime};
+use super::{ClusterText, ObjectKey, Uid, WallTime};
 
 /// An Event that was read from the API server, reduced to the fields that a diagnosis needs.
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub(crate) struct StoredEvent {
     pub(crate) container: Option<Box<str>>,
     pub(crate) is_warning: bool,
     pub(crate) reason: String,
-    pub(crate) message: String,
+    pub(crate) message: ClusterText,
     pub(crate) count: u32,
     /// When the Event first occurred.
     pub(crate) first: WallTime,
@@ -64,7 +64,7 @@ pub struct EventContent {
 pub const LONGEST_MESSAGE_BYTES: usize = 16 * 1024;
 
 /// The suffix of a truncated message.
-const CUT: &str = "...";
+pub(super) const CUT: &str = "...";
 
 /// Truncates a message of more than `longest` bytes at a character boundary, and appends `...`.
 pub fn shortened(mut message: String, longest: usize) -> String {

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 
+use super::ClusterText;
+
 /// A request that did not succeed: either the API server returned a `metav1.Status`, or there was no usable response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ApiFailure {
@@ -14,7 +16,7 @@ pub struct ApiFailure {
     /// `reason` of the Status, for example `NotFound`, `AlreadyExists`, `Conflict`; empty when the server gave none.
     pub reason: Box<str>,
     /// `message` of the Status, or the transport's error message.
-    pub message: Box<str>,
+    pub message: ClusterText,
     /// Whether `details.causes` holds `NamespaceTerminating`.
     pub namespace_terminating: bool,
     /// The delay that the API server asked for (`Retry-After`, `details.retryAfterSeconds`); see
@@ -137,7 +139,7 @@ impl ApiFailure {
     /// Whether a deletion with a uid precondition found another object under the name, so the intended one is gone. The
     /// API server words this differently if only its storage layer notices it.
     pub fn is_other_uid(&self) -> bool {
-        let names = |text: &str| self.message.contains(text);
+        let names = |text: &str| self.message.unmasked().contains(text);
         self.is_conflict() && (names("UID in the precondition") || names("UID in precondition"))
     }
 
@@ -150,7 +152,7 @@ impl ApiFailure {
     /// timed out. An "Internal error", such as a webhook that cannot be called, occurs before the API server stores
     /// anything.
     pub fn may_have_created(&self) -> bool {
-        self.is_ambiguous() || self.code >= 500 && !self.message.starts_with("Internal error occurred: ")
+        self.is_ambiguous() || self.code >= 500 && !self.message.unmasked().starts_with("Internal error occurred: ")
     }
 }
 

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::{CronJob, Health, Job, ObjectKey, Reason, WallTime, job_name};
+use super::{ClusterText, CronJob, Health, Job, ObjectKey, Reason, WallTime, job_name};
+use crate::mask::Mask;
 
 /// The annotation that holds the run history of a CronJob.
 pub(crate) const HISTORY_ANNOTATION: &str = "cronjob-controller.dev/history";
@@ -57,7 +58,7 @@ pub(crate) struct JobProgress {
     /// Whether a Volcano Job has been `Running`, or was restarted. A restart deletes its Pods and resets their counts.
     pub(crate) has_run: bool,
     /// The reason and the message of the condition behind `state`.
-    pub(crate) condition: Option<(Box<str>, Box<str>)>,
+    pub(crate) condition: Option<(Box<str>, ClusterText)>,
     /// When that condition began.
     pub(crate) since: Option<WallTime>,
     /// `status.completedIndexes`, such as `1,3-5`. It is kept only once a Pod has failed.
@@ -82,7 +83,7 @@ impl JobProgress {
     pub(crate) fn blames(&self, pod: &ObjectKey) -> bool {
         let message = self.condition.as_ref().filter(|(reason, _)| &**reason == "PodFailurePolicy");
         let is_pod = |word: &str| word.split_once('/') == Some((&pod.namespace, &pod.name));
-        message.is_some_and(|(_, message)| message.split(' ').any(is_pod))
+        message.is_some_and(|(_, message)| message.unmasked().split(' ').any(is_pod))
     }
 
     /// Returns a function that tests whether an index has succeeded.
@@ -141,6 +142,16 @@ pub(crate) enum JobController {
 }
 
 impl JobObject {
+    /// Applies the patterns of `mask` to the message of its condition, besides the built-in rules.
+    pub(crate) fn masked_by(mut self, mask: &Mask) -> Self {
+        if let Some(progress) = &mut self.progress
+            && let Some((_, message)) = &mut progress.condition
+        {
+            message.set_mask(mask);
+        }
+        self
+    }
+
     /// If the Job has succeeded, the time that this counts for: its scheduled time, or else its creation time.
     pub(crate) fn succeeded_for(&self) -> Option<WallTime> {
         let requested = self.request.as_deref().map(|(_, at)| *at);

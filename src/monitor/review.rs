@@ -249,7 +249,7 @@ impl Analysis<'_> {
                 && let Some(event) = self.evidence.events(&self.snapshot.cronjob.uid, "FailedCreate").next()
             {
                 let newest = pending_runs.newest().unwrap_or(at);
-                review.create_error = Some(CreateError { at: newest, message: event.message.clone() });
+                review.create_error = Some(CreateError { at: newest, message: event.message.rejection() });
             }
 
             let closes_at = self.closes_at(pending_runs, at);

@@ -34,7 +34,7 @@ pub struct NotificationConfig {
     /// Links from a run to a log store or a runbook. At most five.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkConfig>,
-    /// Regular expressions to mask in the output of containers, besides the built-in rules. At most 50.
+    /// Regular expressions to mask in output and in the messages of the cluster, besides the built-in rules. At most 50.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub mask: Vec<String>,
 }

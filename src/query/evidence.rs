@@ -330,7 +330,7 @@ async fn read_events(
 ) -> Result<Vec<Arc<StoredEvent>>, ApiFailure> {
     let (path, mut events) = (collection::<core::Event>(Some(namespace)), Vec::new());
     for selector in selectors {
-        let visit = |text: &str| events.extend(StoredEvent::decode(text).map(Arc::new));
+        let visit = |text: &str| events.extend(StoredEvent::decode(text, &client.mask).map(Arc::new));
         client.list_text(&path, &ListParams::default().fields(selector), visit).await?;
     }
     Ok(events)

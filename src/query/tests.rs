@@ -270,7 +270,7 @@ fn an_event_explains_only_the_scheduled_times_that_it_covers() {
     let event = |reason: &str, message: &str, time: &str| {
         let event =
             json!({"involvedObject": {"uid": "u"}, "reason": reason, "message": message, "firstTimestamp": at(time)});
-        Arc::new(StoredEvent::decode(&event.to_string()).unwrap())
+        Arc::new(StoredEvent::decode(&event.to_string(), &Default::default()).unwrap())
     };
     let events = vec![
         event("FailedCreate", "exceeded quota", "10:00"),

@@ -4,7 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::model::{ApiFailure, CronJob, CronJobStatus, EventContent, Job, ObjectKey, RunResult, Uid, WallTime};
+use crate::model::{
+    ApiFailure, ClusterText, CronJob, CronJobStatus, EventContent, Job, ObjectKey, RunResult, Uid, WallTime,
+};
 use crate::schedule::MissedCount;
 
 /// An API request that the caller must send for the reconcile to continue.
@@ -102,7 +104,7 @@ pub struct Outcome {
 #[error("{text}")]
 pub struct StepError {
     /// The error message, worded as in the upstream controller.
-    pub text: Box<str>,
+    pub text: ClusterText,
     /// When to try again.
     pub retry: Retry,
     /// The minimum delay before the retry, such as the API server's `Retry-After`.
@@ -129,7 +131,7 @@ impl StepError {
         Self { text: failure.message.clone(), retry: Retry::Backoff, retry_after: failure.retry_after }
     }
 
-    pub(super) fn new(text: impl Into<Box<str>>, retry: Retry) -> Self {
+    pub(super) fn new(text: impl Into<ClusterText>, retry: Retry) -> Self {
         Self { text: text.into(), retry, retry_after: None }
     }
 }

@@ -27,9 +27,11 @@ const RUNTIMES: [&str; 4] = ["kube", "k8s_openapi", "tokio", "dashmap"];
 
 /// From the lowest layer to the highest. A module without a row fails the test, so that every new one gets a row.
 const MODULES: &[Module] = &[
+    Module { name: "util::error_words", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "mask", may_use: &["util::error_words"], forbidden_crates: &RUNTIMES },
     Module {
         name: "model",
-        may_use: &[],
+        may_use: &["util::error_words", "mask"],
         forbidden_crates: &["kube", "k8s_openapi", "tokio", "dashmap", "serde", "serde_json", "axum"],
     },
     Module { name: "util", may_use: &[], forbidden_crates: &RUNTIMES },
@@ -45,7 +47,6 @@ const MODULES: &[Module] = &[
     Module { name: "util::escape", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "schema", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "links", may_use: &["model", "schema::names"], forbidden_crates: &RUNTIMES },
-    Module { name: "mask", may_use: &["model"], forbidden_crates: &RUNTIMES },
     Module { name: "schedule", may_use: &["model::WallTime"], forbidden_crates: &RUNTIMES },
     Module { name: "plan", may_use: &["model", "schedule"], forbidden_crates: &RUNTIMES },
     Module { name: "workqueue", may_use: &["clock"], forbidden_crates: &KUBERNETES },
@@ -70,7 +71,7 @@ const MODULES: &[Module] = &[
         ],
         forbidden_crates: &KUBERNETES,
     },
-    Module { name: "api", may_use: &["model", "plan"], forbidden_crates: &["tokio", "dashmap"] },
+    Module { name: "api", may_use: &["mask", "model", "plan"], forbidden_crates: &["tokio", "dashmap"] },
     Module {
         name: "diagnosis",
         may_use: &["model", "mask", "api"],
@@ -86,7 +87,7 @@ const MODULES: &[Module] = &[
         may_use: &["model", "schedule", "plan", "diagnosis", "api::WireDiagnosis", "api::decode_cronjob_object"],
         forbidden_crates: &RUNTIMES,
     },
-    Module { name: "reconcile", may_use: &["model", "schedule", "plan"], forbidden_crates: &RUNTIMES },
+    Module { name: "reconcile", may_use: &["mask", "model", "schedule", "plan"], forbidden_crates: &RUNTIMES },
     Module {
         name: "lint",
         may_use: &[
@@ -112,6 +113,7 @@ const MODULES: &[Module] = &[
         name: "cluster",
         may_use: &[
             "waits",
+            "mask",
             "model",
             "latest",
             "util::lru",
@@ -137,7 +139,7 @@ const MODULES: &[Module] = &[
     },
     Module {
         name: "monitor",
-        may_use: &["model", "plan", "diagnosis", "health", "reconcile", "query"],
+        may_use: &["mask", "model", "plan", "diagnosis", "health", "reconcile", "query"],
         forbidden_crates: &RUNTIMES,
     },
     Module {
@@ -150,6 +152,7 @@ const MODULES: &[Module] = &[
         may_use: &[
             "waits",
             "cache",
+            "mask",
             "model",
             "util::lru",
             "clock",
@@ -253,7 +256,7 @@ const MODULES: &[Module] = &[
     },
     Module {
         name: "harness",
-        may_use: &["model", "schedule", "plan", "api", "diagnosis", "reconcile", "query", "monitor"],
+        may_use: &["mask", "model", "schedule", "plan", "api", "diagnosis", "reconcile", "query", "monitor"],
         forbidden_crates: &RUNTIMES,
     },
     Module { name: "bin", may_use: &["cli"], forbidden_crates: &RUNTIMES },

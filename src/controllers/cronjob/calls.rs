@@ -125,7 +125,7 @@ impl Calls {
         self.jobs(Ticket::new("read Job", key.namespace.clone(), Lane::Read))
             .get(key)
             .await?
-            .decode(|text| decode_job_object(self.flavor, text))
+            .decode(|text| Ok(decode_job_object(self.flavor, text)?.masked_by(self.api.mask())))
     }
 
     /// Reads a CronJob for a report.
@@ -173,7 +173,7 @@ impl Calls {
     pub(super) async fn list_pod_group_events(&self, job: &Job) -> Result<Vec<StoredEvent>, ApiFailure> {
         let mut events = Vec::new();
         let visit = |text: &str| {
-            events.extend(StoredEvent::decode(text));
+            events.extend(StoredEvent::decode(text, self.api.mask()));
             Ok(())
         };
         let ticket = for_report("list events of PodGroup", &job.key);

@@ -8,7 +8,7 @@ fn warning(kind: &str, reason: &str, message: &str, second: u32) -> Arc<StoredEv
     let object = json!({"kind": kind, "uid": kind.to_lowercase()});
     let event = json!({"involvedObject": object, "type": "Warning", "reason": reason, "message": message,
         "firstTimestamp": time(second)});
-    StoredEvent::decode(&event.to_string()).unwrap().into()
+    StoredEvent::decode(&event.to_string(), &Default::default()).unwrap().into()
 }
 
 fn creating() -> Value {

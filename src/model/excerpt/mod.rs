@@ -17,7 +17,6 @@ pub(crate) use self::cause::{CauseKey, Symptoms};
 use self::rank::{Line, NOTABLE};
 pub(crate) use self::stable::RunNames;
 use self::words::Form;
-pub(crate) use self::words::first_error_word;
 use crate::util::pattern::whole_characters;
 
 /// Stands for omitted lines, or for an omitted part of a long line.

@@ -59,7 +59,7 @@ impl Replay {
                 }
             }
             _ => {
-                let event = StoredEvent::decode(&text).unwrap();
+                let event = StoredEvent::decode(&text, &Default::default()).unwrap();
                 self.now = self.now.max(event.last);
                 if event.can_explain() || &*event.object_kind == "PodGroup" {
                     self.events.insert(event.key.clone(), event.into());

@@ -302,7 +302,7 @@ fn on_create_failed(
     // Store permanent errors, and a repeated 500, which is what an unreachable webhook gives. Other errors are
     // transient, or would make the write of the run history fail too.
     if !failure.is_retriable() || failure.code == 500 && !is_first {
-        drafts.memory.runs.journal.set_create_error(at, &failure.message);
+        drafts.memory.runs.journal.set_create_error(at, &failure.message.rejection());
     }
     if is_first {
         outputs.emit_for_run(EventType::Warning, "FailedCreate", message, at);

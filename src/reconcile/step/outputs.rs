@@ -69,6 +69,6 @@ impl Outputs {
 
     /// Emits the Warning for a Job that exists but cannot be decoded (rule `unreadable-job-stays`).
     pub(super) fn report_unreadable(&mut self, failure: ApiFailure) {
-        self.emit(EventType::Warning, "UnreadableObject", failure.message.into());
+        self.emit(EventType::Warning, "UnreadableObject", failure.message.to_string());
     }
 }

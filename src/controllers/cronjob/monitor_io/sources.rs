@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::controllers::cronjob::shared::Shared;
 use crate::diagnosis::{FailedContainer, JobFindings};
+use crate::mask::Mask;
 use crate::model::{Job, JobObject, KeepOutput, NotificationRoute, ObjectKey, OutputLimits, Uid, WallTime};
 use crate::monitor::{FirstLists, Sources, Watch};
 use crate::plan::{Calendar, CronJobObject};
@@ -89,8 +90,8 @@ impl Sources for Shared {
         self.monitor_io.awaited_admissions.get(cronjob).is_some_and(|until| self.clock.mono() < *until)
     }
 
-    fn mask_again(&self, output: &str) -> Option<String> {
-        self.options.notifier.mask().update(output)
+    fn mask(&self) -> Mask {
+        self.options.notifier.mask().clone()
     }
 
     fn output_limits(&self, cronjob: &CronJobObject) -> OutputLimits {

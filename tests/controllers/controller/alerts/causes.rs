@@ -18,11 +18,11 @@ impl Scene {
         (data["cause"].take(), data["message"].as_str().unwrap_or_default().to_owned())
     }
 
-    async fn newest_job(&self) -> Value {
+    pub(super) async fn newest_job(&self) -> Value {
         self.world.list(self.api.jobs()).await.pop().unwrap()["metadata"].take()
     }
 
-    async fn emit(&self, object: Value, kind: &str, reason: &str, message: &str) {
+    pub(super) async fn emit(&self, object: Value, kind: &str, reason: &str, message: &str) {
         let event = json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": reason.to_lowercase()},
             "involvedObject": object, "type": kind, "reason": reason, "message": message, "count": 5,
             "firstTimestamp": today("08:00:01"), "lastTimestamp": self.world.clock.wall().format("%FT%TZ").to_string()});

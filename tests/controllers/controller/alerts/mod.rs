@@ -5,6 +5,7 @@ mod behind;
 mod causes;
 mod classics;
 mod clocks;
+mod cluster_messages;
 mod crash_loops;
 mod delivery;
 mod evidence;

@@ -1,0 +1,99 @@
+//! Messages in the forms that Kubernetes and its usual add-ons write. Each secret has the word `made-up`.
+
+use crate::mask::Mask;
+
+fn masked(message: &str) -> String {
+    Mask::default().apply_to_message(message, message.len(), &[])
+}
+
+/// A message, and the words of it that a user needs.
+const WITH_SECRETS: [(&str, &str); 9] = [
+    (
+        "MountVolume.MountDevice failed for volume \"archive\" : rpc error: code = Internal desc = mount failed: exit \
+         status 32\nMounting command: mount\nMounting arguments: -t cifs -o username=ledger,password=made-up-42 \
+         //files/ledger /mnt/archive\nOutput: mount error(13): Permission denied",
+        "//files/ledger /mnt/archive\nOutput: mount error(13): Permission denied",
+    ),
+    (
+        "pods \"export-1-k2x9w\" is forbidden: ValidatingAdmissionPolicy 'no-plain-password' with binding \
+         'no-plain-password' denied request: use a Secret for DB_PASSWORD=made-up-41",
+        "'no-plain-password' denied request: use a Secret for DB_PASSWORD=",
+    ),
+    (
+        "resource Pod/shop/sync-1 was blocked due to the following policies \n\nno-secrets:\n  check-password: \
+         'validation error: the variable\n    password: made-up-1 is not from a Secret'\n",
+        "no-secrets:\n  check-password: 'validation error: the variable",
+    ),
+    (
+        "Liveness probe failed: Get \"http://10.0.0.7:8080/health?key=made-up-2\": context deadline exceeded",
+        "context deadline exceeded",
+    ),
+    (
+        "container create failed: executable file `/bin/backup made-up-3` not found in $PATH: No such file",
+        "`/bin/backup ***` not found",
+    ),
+    (
+        "container create failed: time=\"2026-03-02T08:00:00Z\" level=error msg=\"runc create failed: unable to start \
+         container process: exec: \\\"mysql -pmade-up-4\\\": executable file not found in $PATH\"",
+        "executable file not found",
+    ),
+    (
+        "unable to start container process: exec: \"./backup.sh made-up-5\": stat ./backup.sh made-up-5: no such file \
+         or directory",
+        "stat ./backup.sh ***: no such file",
+    ),
+    (
+        r#"Invalid value: core.PodSpec{Env:[]core.EnvVar{{Name:"API_TOKEN", Value:"made-up-6"}}}: field is immutable"#,
+        "field is immutable",
+    ),
+    (r#"Invalid value: {"Env":[{"Name":"API_TOKEN","Value":"made-up-7"}]}: field is immutable"#, "field is immutable"),
+];
+
+const WITHOUT_SECRETS: [&str; 12] = [
+    "admission webhook \"validate.kyverno.svc-fail\" denied the request: resource Pod/shop/sync-29984736-k2x9w was \
+     blocked due to the following policies mounts: limit-api-token: 'validation error: Mount it as a volume.'",
+    "resource Job/shop/sync-29984736 was blocked due to the following policies \n\nno-plain-password:\n  \
+     autogen-check-secrets: Secrets must be mounted as volumes.\n  no-token: 'Set automountServiceAccountToken: false'\n",
+    "admission webhook \"vpol.validate.kyverno.svc-fail\" denied the request: Policy no-plain-password failed: \
+     DB_PASSWORD must come from a Secret.",
+    "admission webhook \"validation.gatekeeper.sh\" denied the request: [no-token] Automounting the token is disallowed",
+    "MountVolume.SetUp failed for volume \"pvc-7c1d0e52-41aa-4b0f-8d37-5e6f7a8b9c0d\" : vol-0f9e8d7c6b5a43210 is in use",
+    "MountVolume.SetUp failed for volume \"api-token\" : hostPath type check failed: /etc/token is not a file",
+    "MountVolume.SetUp failed for volume \"tls\" : secret \"tls-2026-a1b2c3d4e5\" not found",
+    "Back-off pulling image \"vault-token:1.14.2\"",
+    "couldn't find key DB_PASSWORD in Secret shop/db-credentials-v2",
+    "pods \"rotate-password-29984736-k2x9w\" is forbidden: exceeded quota: compute, requested: cpu=2, used: cpu=7",
+    "Operation cannot be fulfilled on cronjobs.batch \"rotate-token\": StorageError: invalid object, Code: 4",
+    "0/3 nodes are available: 3 node(s) had untolerated taint {dedicated: secrets}.",
+];
+
+#[test]
+fn secrets_are_masked_and_the_reason_stays() {
+    for (message, reason) in WITH_SECRETS {
+        let shown = masked(message);
+        assert!(!shown.contains("made-up") && shown.contains(reason), "{shown}");
+    }
+}
+
+#[test]
+fn names_and_reasons_stay_whole() {
+    for message in WITHOUT_SECRETS {
+        assert_eq!(masked(message), message);
+    }
+}
+
+#[test]
+fn a_stored_message_that_was_masked_stays_as_it_is() {
+    for message in WITH_SECRETS.map(|(message, _)| message).into_iter().chain(WITHOUT_SECRETS) {
+        let stored = Vec::from_iter(masked(message).split_whitespace()).join(" ");
+        // A cause does not keep the words that introduce the list of policies.
+        let stored = stored.replace("the following policies", "");
+        assert_eq!(Mask::default().update_message(&stored), None, "{stored}");
+    }
+}
+
+#[test]
+fn a_pattern_also_masks_a_name() {
+    let (mask, message) = (Mask::new(&["acme-[0-9]+".to_owned()]).0, "no space for volume \"acme-4711\"");
+    assert_eq!(mask.apply_to_message(message, message.len(), &[]), "no space for volume \"***\"");
+}
