@@ -17,8 +17,8 @@ controllers:
   concurrentCronJobSyncs: 256
   # Number of Jobs that kubernetes-job and kubernetes-ttl-after-finished each reconcile concurrently; 1 to 4096
   concurrentJobSyncs: 128
-  # Which CronJobs to run
-  cronJobController: "all"
+  # Which CronJobs to run: none, marked or all. Required, except with --shadow or without a CronJob controller
+  # cronJobController:
   # IANA time zone for CronJobs without spec.timeZone. Default: the TZ environment variable if it is an IANA name, otherwise UTC
   # defaultTimeZone:
   # Watch Pods and Warning events for the causes of failures, where RBAC permits it

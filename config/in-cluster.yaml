@@ -1,4 +1,5 @@
 # In a cluster with a certificate of its own (for example from cert-manager) for the metrics port, and Volcano's CronJobs only.
+# It names no mode: add --cronjob-controller, or the field controllers.cronJobController.
 apiVersion: cronjob-controller.config/v1alpha1
 kind: ControllerConfiguration
 controllers:

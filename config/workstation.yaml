@@ -1,5 +1,5 @@
 # On a workstation: few requests, ports on loopback only, metrics without TLS.
-# This is the full controller: it starts Jobs for every CronJob in the cluster. Add --shadow to change nothing.
+# It names no mode: add --shadow to change nothing in the cluster, or --cronjob-controller.
 apiVersion: cronjob-controller.config/v1alpha1
 kind: ControllerConfiguration
 clientConnection:

@@ -20,7 +20,7 @@ use super::support::guardian::Guardian;
 /// The binary under test, of the profile of this benchmark.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_cronjob-controller");
 
-/// The account of deploy/install.yaml, and its namespace.
+/// The account of deploy/install-replace.yaml, and its namespace.
 pub(crate) const ACCOUNT: &str = "cronjob-controller";
 pub(crate) const SYSTEM: &str = "cronjob-controller-system";
 

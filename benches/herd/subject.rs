@@ -36,7 +36,7 @@ impl Subject {
     pub(crate) fn ours(args: &Args, kubeconfig: &Path) -> anyhow::Result<Self> {
         let port = free_port()?;
         let mut command = Command::new(args.binary.as_deref().unwrap_or(Path::new(BINARY)));
-        command.args(["run", "--metrics-bind-address=0", "--log-level=info"]);
+        command.args(["run", "--cronjob-controller=all", "--metrics-bind-address=0", "--log-level=info"]);
         command.args(our_flags(args));
         command.arg("--leader-elect=false");
         command.arg(format!("--health-probe-bind-address=127.0.0.1:{port}"));

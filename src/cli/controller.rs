@@ -186,6 +186,12 @@ impl ControllerArgs {
         }
     }
 
+    /// Whether a CronJob controller starts: `--controllers` enables it, and no feature gate disables it.
+    pub(super) fn runs_cronjobs(&self) -> bool {
+        let mut of_cronjobs = REGISTRY.iter().filter(|controller| matches!(controller.serves, Serves::CronJobs(_)));
+        of_cronjobs.any(|controller| self.controllers.enables(controller) && self.disabled_gate(controller).is_none())
+    }
+
     /// Whether `--controllers` enables the Job controller.
     pub(super) fn runs_jobs(&self) -> bool {
         self.enables_any(Serves::Jobs)

@@ -71,7 +71,7 @@ Examples:
     cronjob-controller sandbox --job-controller
   Only the API server, for the controllers in a separate process:
     cronjob-controller sandbox --server-only --kubeconfig /tmp/sandbox.yaml
-    cronjob-controller run --kubeconfig /tmp/sandbox.yaml
+    cronjob-controller run --cronjob-controller=all --kubeconfig /tmp/sandbox.yaml
 
 Annotations in jobTemplate.metadata control the simulated Jobs:
   sandbox.cronjob-controller.dev/duration: 90s       how long they run, in sandbox time

@@ -49,7 +49,7 @@ impl<'a> Suspect<'a> {
             "kube-controller-manager created its Job {} at {}, although cronjob-controller runs this CronJob. The \
              built-in controller ignores pause --until, jitter and all other policies. If it has been turned off \
              since, this is expected. Otherwise change to the mode of values-managed.yaml: add `{TO_MANAGED}` to \
-             `helm upgrade`. Also put these values into your values file, or the next upgrade is refused. \
+             `helm upgrade`. Also put these values into your values file, or the next upgrade undoes them. \
              {UNDER_GITOPS}. Without Helm, see \"Plain manifests\" in docs/start/install.md. Then adopt each CronJob \
              that has a policy, as with `{adopt}`",
             self.job.key.name,

@@ -85,7 +85,7 @@ fn invalid_input_ends_with_code_2_and_the_message_of_the_controllers() {
 
 #[test]
 fn a_missing_kubeconfig_is_named_and_ends_with_code_1() {
-    let output = run(&["run", "--kubeconfig", "no/such/file.yaml"]);
+    let output = run(&["run", "--cronjob-controller=all", "--kubeconfig", "no/such/file.yaml"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(text(&output.stderr).contains("no/such/file.yaml"), "{}", text(&output.stderr));
 }
@@ -212,7 +212,7 @@ mod sandbox {
         let (mut server, kubeconfig) = api_server(folder.path(), &[]);
         let mut child = KillOnDrop::spawn(
             binary()
-                .args(["run", "--kubeconfig", &kubeconfig, "--logging-format", "json"])
+                .args(["run", "--cronjob-controller=all", "--kubeconfig", &kubeconfig, "--logging-format", "json"])
                 .args(["--metrics-bind-address", "127.0.0.1:0", "--health-probe-bind-address", "127.0.0.1:0"])
                 .stderr(Stdio::piped()),
         );

@@ -243,6 +243,6 @@ async fn the_warning_about_a_second_controller_says_to_keep_the_new_values() {
     add_lease(&cluster, "a").await;
     Evidence { is_history_marked: false, history_written_minute: 1, jobs: &[(2, BUILT_IN)] }.store(&cluster).await;
     let findings = output(&cluster, &["doctor"]);
-    assert!(findings.contains("into your values file, or the next upgrade is refused"), "{findings}");
+    assert!(findings.contains("into your values file, or the next upgrade undoes them"), "{findings}");
     assert!(findings.contains("Under a GitOps tool, change the values in Git instead"), "{findings}");
 }

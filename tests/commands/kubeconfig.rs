@@ -87,7 +87,7 @@ fn the_commands_for_users_show_a_login_prompt_once_and_do_not_copy_it_into_the_e
 fn run_the_watchdog_and_completion_show_no_login_prompt() {
     let (_listener, cluster) = silent_cluster();
     let config = kubeconfig(&cluster, &prompting_user("exit 1"));
-    for line in ["run", "watchdog --config=config/default.yaml"] {
+    for line in ["run --cronjob-controller=none", "watchdog --config=config/default.yaml"] {
         let error = text(&output(binary().args(line.split(' ')), &config).stderr);
         assert!(error.contains("credential plugin") && !error.contains(PROMPT), "{line}: {error}");
     }

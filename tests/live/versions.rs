@@ -19,7 +19,7 @@ const DROPS_MANAGED_BY: &str = "drops spec.managedBy";
 
 fn install(plane: &ControlPlane) {
     let deploy = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy");
-    plane.kubectl_ok(&["apply", "-f", &format!("{deploy}/install.yaml")]);
+    plane.kubectl_ok(&["apply", "-f", &format!("{deploy}/install-replace.yaml")]);
     let rbac = std::fs::read_to_string(format!("{deploy}/kustomize/components/jobs/rbac.yaml")).unwrap();
     let mut items: Vec<Value> = serde_saphyr::from_multiple(&rbac).unwrap();
     for binding in items.iter_mut().filter(|item| item["kind"] == "ClusterRoleBinding") {
@@ -33,7 +33,13 @@ fn install(plane: &ControlPlane) {
 fn start(plane: &mut ControlPlane, name: &str, flags: &[&str]) {
     let kubeconfig = plane.service_account_kubeconfig(name, NAMESPACE, "cronjob-controller");
     let mut command = Command::new(env!("CARGO_BIN_EXE_cronjob-controller"));
-    command.args(["run", "--logging-format=json", "--metrics-bind-address=0", "--health-probe-bind-address=0"]);
+    command.args([
+        "run",
+        "--cronjob-controller=all",
+        "--logging-format=json",
+        "--metrics-bind-address=0",
+        "--health-probe-bind-address=0",
+    ]);
     command.args(["--controllers=*,kubernetes-job,kubernetes-ttl-after-finished", "--kubeconfig"]).arg(kubeconfig);
     plane.spawn(name, command.arg(format!("--leader-elect-resource-namespace={NAMESPACE}")).args(flags));
 }

@@ -75,7 +75,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: ["ALL"]
-      # A wish, not a condition: on one node both run there. overlays/ha makes it a condition.
+      # A wish, not a condition: on one node both run there. overlays/replace-ha makes it a condition.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

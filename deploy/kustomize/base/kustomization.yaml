@@ -1,5 +1,5 @@
 # The least that runs: two replicas, their rights on batch/v1, and the port for metrics. Not meant to be applied by itself: an
-# overlay adds the components.
+# overlay adds the components and names the mode with --cronjob-controller.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: cronjob-controller-system

@@ -18,12 +18,20 @@ use super::notifications::Notifications;
 use super::{ConfigIssue, Origin, Setting, read_bytes, read_file, with_likely_fixes};
 use crate::cli::run_flags::RunFlags;
 use crate::cli::values::Contradiction;
-use crate::cli::{Args, Command as CliCommand};
+use crate::cli::{Args, Command as CliCommand, terminal};
 use crate::notify::NotificationConfig;
 use crate::telemetry::Flag;
 
 /// The only command that reads the configuration file and the environment in this way.
 const RUN: &str = "run";
+
+/// What follows the error [`LoadError::NoMode`], line by line.
+const MODES: [&str; 4] = [
+    "  none    runs no CronJob, and only observes those of the built-in controller",
+    "  marked  runs the adopted CronJobs, and leaves the others to the built-in controller",
+    "  all     runs every CronJob; the built-in controller must be off",
+    "The variable CRONJOB_CONTROLLER_CRONJOB_CONTROLLER and the file's field controllers.cronJobController also set it.",
+];
 
 /// A parsed command line. For `run`, it includes the values from the file and the environment.
 #[derive(Debug)]
@@ -52,6 +60,9 @@ pub(crate) enum LoadError {
     /// The configuration is invalid. These are all of its errors.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Invalid(Vec<ConfigIssue>),
+    /// `run` would start CronJobs, and no layer says which.
+    #[error("--cronjob-controller is not set. Set it to one of these:")]
+    NoMode,
 }
 
 impl LoadError {
@@ -65,6 +76,11 @@ impl LoadError {
             }
             Self::Unreadable(error) => crate::cli::failed(error),
             Self::Invalid(issues) => crate::cli::invalid(issues),
+            Self::NoMode => {
+                let code = crate::cli::invalid(&[self]);
+                MODES.into_iter().for_each(terminal::note);
+                code
+            }
         }
     }
 }
@@ -111,6 +127,12 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
     let unknown = environment.unknown(&layers.run);
     let warnings = unknown.iter().map(|name| format!("environment variable {name} does not match any flag")).collect();
     let run = matches.subcommand_matches(RUN).cloned().unwrap_or_default();
+    // `validate` does not check this, because a flag or a variable can add the mode to a file.
+    if let CliCommand::Run(run_args) = &args.command
+        && RunFlags::from_arg_matches(&run)?.lacks_mode(run_args)
+    {
+        return Err(LoadError::NoMode);
+    }
     Ok(Loaded { args, run, flags, warnings, notifications: layers.notifications.config })
 }
 

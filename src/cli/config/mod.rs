@@ -46,7 +46,7 @@ pub(super) const IN_POD: &str = "/etc/cronjob-controller/config.yaml";
 Examples:
   cronjob-controller config print-defaults > config.yaml
   cronjob-controller config validate config.yaml
-  cronjob-controller run --config config.yaml
+  cronjob-controller run --cronjob-controller=none --config config.yaml
 
 Exit codes of validate: 0 valid, 1 the file or a file of its receivers cannot be used, 2 it is not valid.")]
 pub struct ConfigArgs {

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use crate::deployment::manifests::all_components;
 use crate::deployment::objects::{
-    CHART, charted, charted_text, files, installed, name, names, object, parse, printed, read, rights, root, run,
-    template, text, texts,
+    CHART, REPLACE, arguments, charted, charted_text, files, installed, name, names, object, parse, printed, read,
+    rejection, rights, root, run, template, text,
 };
 use crate::deployment::watchdog::{selects, watched};
 use crate::support::binaries::find;
@@ -35,10 +35,10 @@ pub(crate) const ALL: [&str; 11] = [
 fn the_chart_passes_helm_lint_without_a_warning() {
     let helm = find("helm");
     for values in [&[][..], &ALL[..]] {
-        let sets: Vec<String> = values.iter().map(|value| format!("--set-json={value}")).collect();
-        let mut arguments = vec!["lint", "--strict", CHART];
-        arguments.extend(sets.iter().map(String::as_str));
-        let said = printed(&helm, &arguments);
+        let sets: Vec<String> = [REPLACE].iter().chain(values).map(|value| format!("--set-json={value}")).collect();
+        let mut line = vec!["lint", "--strict", CHART];
+        line.extend(sets.iter().map(String::as_str));
+        let said = printed(&helm, &line);
         assert!(said.contains("1 chart(s) linted, 0 chart(s) failed") && !said.contains('['), "{said}");
     }
 }
@@ -67,7 +67,7 @@ pub(crate) fn assert_equal(chart: &BTreeMap<String, Value>, kustomize: &BTreeMap
 
 #[test]
 #[ignore = "needs Helm"]
-fn the_chart_renders_the_objects_of_install_yaml() {
+fn the_chart_renders_the_objects_of_install_replace_yaml() {
     let chart = charted("cronjob-controller", &[]);
     let installed = installed();
     // Helm's users make the namespace with `--create-namespace`.
@@ -175,7 +175,7 @@ fn the_binary_accepts_the_configuration_and_the_flags_of_the_chart() {
 
 /// The command line of the pod is one that the program understands.
 pub(crate) fn takes_its_flags(objects: &[Value]) {
-    let args = texts(&template(objects)["spec"]["containers"][0]["args"]);
+    let args = arguments(objects);
     let line = std::iter::once("cronjob-controller".to_owned()).chain(args.clone());
     if let Err(error) = Args::try_parse_from(line) {
         panic!("{args:?}: {error}");
@@ -208,13 +208,11 @@ fn rbac_objects_can_be_left_out() {
 #[test]
 #[ignore = "needs Helm"]
 fn invalid_values_are_rejected() {
-    let helm = find("helm");
     for (value, complaint) in [
         (r#"replicaCount="two""#, "/replicaCount"),
         (r#"namespaces=["a,b"]"#, "/namespaces/0"),
         (r#"namespaces=["a"],adoptionPolicy.create=true"#, "cluster-scoped"),
         (r#"extraArgs=["--namespaces=a"]"#, "set namespaces"),
-        (r#"extraArgs=["--cronjob-controller=marked"]"#, "set cronJobs"),
         ("nonsense=1", "nonsense"),
         (r#"notifications.receivers=[{"name":"a","type":"slack"}]"#, "secretName"),
         (r#"notifications.receivers=[{"name":"none","type":"slack","secretName":"a"}]"#, "reserved or used twice"),
@@ -230,9 +228,8 @@ fn invalid_values_are_rejected() {
         (r#"config={"leaderElection":{"leaseLength":"15s"}}"#, "leaseLength"),
         (r#"config={"leaderElection":{"leaseDuration":15}}"#, "/config/leaderElection/leaseDuration"),
     ] {
-        let output = run(&helm, &["template", "x", CHART, "--kube-version=1.36.0", &format!("--set-json={value}")]);
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && said.contains(complaint), "{value}: {said}");
+        let said = rejection(value);
+        assert!(said.contains(complaint), "{value}: {said}");
     }
 }
 

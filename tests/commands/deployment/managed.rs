@@ -48,7 +48,7 @@ fn an_installation_for_some_namespaces_has_nothing_cluster_scoped() {
     }
     let lease = format!("{RELEASE}.{NAMESPACE}");
     let args = texts(&template(&objects)["spec"]["containers"][0]["args"]);
-    assert_eq!(args[3..], ["--namespaces=shop,123", &format!("--leader-elect-resource-name={lease}")]);
+    assert_eq!(args[4..], ["--namespaces=shop,123", &format!("--leader-elect-resource-name={lease}")]);
     assert_eq!(object(&objects, "Role/cronjob-controller-leader-election")["rules"][1]["resourceNames"][0], lease);
 }
 

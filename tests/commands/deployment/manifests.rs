@@ -14,7 +14,8 @@ use crate::deployment::objects::{
 };
 use crate::support::binaries::find;
 
-const OVERLAYS: [&str; 6] = ["default", "managed", "observe", "observe-volcano", "ha", "demo"];
+const OVERLAYS: [&str; 7] =
+    ["common", "managed", "observe", "observe-volcano", "replace", "replace-demo", "replace-ha"];
 /// The labels last, so that they reach what the others add.
 const COMPONENTS: [&str; 12] = [
     "adoption",
@@ -81,9 +82,12 @@ fn every_overlay_and_every_component_builds() {
     }
 }
 
-/// The base with every component.
+/// The base with every component, and with the mode `all` where the chart has it among the arguments.
 pub(crate) fn all_components() -> Vec<Value> {
-    overlaid("base", &COMPONENTS, json!({}))
+    let mode =
+        json!([{"op": "add", "path": "/spec/template/spec/containers/0/args/3", "value": "--cronjob-controller=all"}]);
+    let patch = json!({"target": {"kind": "Deployment"}, "patch": mode.to_string()});
+    overlaid("base", &COMPONENTS, json!({"patches": [patch]}))
 }
 
 /// An overlay of somebody's own over one of ours with these components and fields, built in a folder of its own.
@@ -120,9 +124,9 @@ fn namespaces(value: &Value, into: &mut BTreeSet<String>) {
 fn an_overlay_moves_every_object_to_its_namespace() {
     for (below, components) in [
         ("base", &COMPONENTS[..]),
-        ("overlays/default", &[]),
-        ("overlays/ha", &["prometheus", "networkpolicy"]),
-        ("overlays/demo/controller", &["apf"]),
+        ("overlays/replace", &[]),
+        ("overlays/replace-ha", &["prometheus", "networkpolicy"]),
+        ("overlays/replace-demo/controller", &["apf"]),
         ("overlays/observe-volcano", &[]),
         ("overlays/shadow", &[]),
     ] {

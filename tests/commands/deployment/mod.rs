@@ -6,6 +6,7 @@ mod container;
 mod gitops;
 mod managed;
 mod manifests;
+mod modes;
 #[cfg(feature = "sandbox")]
 mod monitoring;
 mod notifications;

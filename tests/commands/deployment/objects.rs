@@ -10,8 +10,10 @@ use serde_json::Value;
 use crate::support::binaries::find;
 
 pub(crate) const CHART: &str = "deploy/helm/cronjob-controller";
-/// Where install.yaml installs.
+/// Where install-replace.yaml installs.
 pub(crate) const NAMESPACE: &str = "cronjob-controller-system";
+/// The chart's value for the mode of install-replace.yaml.
+pub(crate) const REPLACE: &str = r#"cronJobs="all""#;
 
 pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -35,9 +37,9 @@ pub(crate) fn kustomized(path: &str) -> Vec<Value> {
     parse(&printed(&find("kubectl"), &["kustomize", path]))
 }
 
-/// The manifests that the chart makes in [`NAMESPACE`], as text.
+/// The manifests that the chart makes in [`NAMESPACE`], as text. The mode is `all` unless `values` set another.
 pub(crate) fn charted_text(release: &str, values: &[&str]) -> String {
-    let sets: Vec<String> = values.iter().map(|value| format!("--set-json={value}")).collect();
+    let sets: Vec<String> = [REPLACE].iter().chain(values).map(|value| format!("--set-json={value}")).collect();
     let mut arguments = vec!["template", release, CHART, "--namespace", NAMESPACE, "--kube-version=1.36.0"];
     arguments.extend(sets.iter().map(String::as_str));
     printed(&find("helm"), &arguments)
@@ -67,9 +69,9 @@ pub(crate) fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-/// deploy/install.yaml.
+/// deploy/install-replace.yaml.
 pub(crate) fn installed() -> Vec<Value> {
-    parse(&read("deploy/install.yaml"))
+    parse(&read("deploy/install-replace.yaml"))
 }
 
 /// `Kind/name` of every object, in order.
@@ -92,6 +94,19 @@ pub(crate) fn object<'a>(objects: &'a [Value], wanted: &str) -> &'a Value {
 /// The pod template of the Deployment.
 pub(crate) fn template(objects: &[Value]) -> &Value {
     &object(objects, "Deployment/cronjob-controller")["spec"]["template"]
+}
+
+/// The arguments of the controller's container.
+pub(crate) fn arguments(objects: &[Value]) -> Vec<String> {
+    texts(&template(objects)["spec"]["containers"][0]["args"])
+}
+
+/// What Helm prints when the chart rejects these values. The mode is `all` unless they set another.
+pub(crate) fn rejection(values: &str) -> String {
+    let [mode, given] = [REPLACE, values].map(|values| format!("--set-json={values}"));
+    let output = run(&find("helm"), &["template", "x", CHART, "--kube-version=1.36.0", &mode, &given]);
+    assert!(!output.status.success(), "{values} is accepted");
+    String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 pub(crate) fn text(value: &Value) -> &str {

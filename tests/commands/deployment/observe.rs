@@ -67,7 +67,7 @@ fn the_values_become_flags_and_diagnosis_can_be_denied() {
     let values = [r#"observe="none""#, "diagnose=false", "storeTerminationMessages=true", "rbac.diagnosis=false"];
     let objects = charted(RELEASE, &values);
     let args = texts(&template(&objects)["spec"]["containers"][0]["args"]);
-    assert_eq!(args[2..], ["--observe=none", "--diagnose=false", "--store-termination-messages"]);
+    assert_eq!(args[3..], ["--observe=none", "--diagnose=false", "--store-termination-messages"]);
     takes_its_flags(&objects);
     assert!(!rights(&objects).iter().any(|it| it.2 == "pods" || it.2 == "events" && it.3 == "list"));
 }

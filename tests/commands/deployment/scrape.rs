@@ -68,7 +68,12 @@ fn scraped() -> String {
     let (_server, kubeconfig) = api_server(folder.path(), &["--filename", manifest.to_str().unwrap()]);
     let mut running = Running::start(
         binary()
-            .args(["run", "--logging-format=json", "--controllers=*,kubernetes-job,kubernetes-ttl-after-finished"])
+            .args([
+                "run",
+                "--cronjob-controller=all",
+                "--logging-format=json",
+                "--controllers=*,kubernetes-job,kubernetes-ttl-after-finished",
+            ])
             .args(["--metrics-bind-address=127.0.0.1:0", "--metrics-secure=false", "--health-probe-bind-address=0"])
             .args(["--kubeconfig", &kubeconfig, "--config", config.to_str().unwrap()]),
     );

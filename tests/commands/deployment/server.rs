@@ -33,8 +33,8 @@ fn spoken(output: &Output) -> (String, String) {
     (text(&output.stdout), text(&output.stderr))
 }
 
-fn install_yaml() -> String {
-    root().join("deploy/install.yaml").display().to_string()
+fn manifest() -> String {
+    root().join("deploy/install-replace.yaml").display().to_string()
 }
 
 /// Writes objects as a list that kubectl applies.
@@ -44,9 +44,9 @@ fn list(plane: &ControlPlane, file: &str, objects: &[Value]) -> PathBuf {
     path
 }
 
-/// The version of each object of install.yaml; a write that changes something changes it.
+/// The version of each object of install-replace.yaml; a write that changes something changes it.
 fn versions(plane: &ControlPlane) -> String {
-    plane.kubectl_ok(&["get", "-f", &install_yaml(), "-o", "jsonpath={.items[*].metadata.resourceVersion}"])
+    plane.kubectl_ok(&["get", "-f", &manifest(), "-o", "jsonpath={.items[*].metadata.resourceVersion}"])
 }
 
 /// kubectl replaces the selector of a PodDisruptionBudget as a whole, and calls that "configured" even if nothing changes.
@@ -65,7 +65,7 @@ fn all_end_with(lines: &[String], count: usize, end: &str) {
 
 #[tokio::test]
 #[ignore = "needs a control plane"]
-async fn a_real_server_accepts_install_yaml() {
+async fn a_real_server_accepts_install_replace_yaml() {
     let plane = ControlPlane::start(Options::default()).await;
     is_created_without_a_warning_and_twice_is_once(&plane);
     the_pod_is_admitted_under_the_restricted_profile(&plane);
@@ -87,7 +87,7 @@ async fn a_real_server_accepts_the_other_manifests() {
 }
 
 fn is_created_without_a_warning_and_twice_is_once(plane: &ControlPlane) {
-    let (file, count) = (install_yaml(), installed().len());
+    let (file, count) = (manifest(), installed().len());
     let strictly = ["apply", "--warnings-as-errors", "--validate=strict", "-f", &file];
     all_end_with(&quiet(plane, &strictly), count, " created");
     let first = versions(plane);
@@ -102,7 +102,7 @@ fn is_created_without_a_warning_and_twice_is_once(plane: &ControlPlane) {
 }
 
 fn is_applied_by_the_server_and_twice_is_once(plane: &ControlPlane) {
-    let (file, count) = (install_yaml(), installed().len());
+    let (file, count) = (manifest(), installed().len());
     let apply = || quiet(plane, &["apply", "--server-side", "--warnings-as-errors", "--validate=strict", "-f", &file]);
     all_end_with(&apply(), count, " serverside-applied");
     let first = versions(plane);
@@ -126,9 +126,9 @@ fn chart_overlays_and_components_are_accepted(plane: &ControlPlane) {
         ("notifications", charted("notifying", &NOTIFYING)),
         ("watchdog", charted("watched", &watched(&[]))),
         ("components", all_components()),
-        ("ha", overlay("ha")),
-        ("demo", overlay("demo")),
-        ("another namespace", overlaid("overlays/default", &[], json!({"namespace": "platform"}))),
+        ("replace-ha", overlay("replace-ha")),
+        ("replace-demo", overlay("replace-demo")),
+        ("another namespace", overlaid("overlays/replace", &[], json!({"namespace": "platform"}))),
     ] {
         // Kubernetes 1.34 does not serve the policy that adopts a namespace.
         if !admission.contains("MutatingAdmissionPolicy") {
@@ -163,11 +163,9 @@ fn helm_installs_upgrades_rolls_back_and_removes(plane: &ControlPlane) {
         let of = ["get", "deployment", "blue-cronjob-controller", "-n", "blue", "-o", "jsonpath={.spec.replicas}"];
         plane.kubectl_ok(&of)
     };
-    let notes = run(&["install", "blue", CHART, "--create-namespace"]);
+    let notes = run(&["install", "blue", CHART, "--create-namespace", "--set=cronJobs=all"]);
     assert!(notes.contains("installed as blue-cronjob-controller in namespace blue"), "{notes}");
-    assert!(notes.contains("NOTES:\nWARNING: cronJobs is not set"), "{notes}");
-    assert!(notes.contains("into your values file, or the next upgrade is refused"), "{notes}");
-    assert!(notes.contains(UNDER_GITOPS), "{notes}");
+    assert!(notes.contains("Turn off the controllers that it replaces"), "{notes}");
     assert_eq!(replicas(), "2");
     let notes = run(&["upgrade", "blue", CHART, "--set=replicaCount=1,cronJobs=all"]);
     assert!(notes.contains("NOTES:\ncronjob-controller "), "{notes}");
@@ -196,20 +194,20 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
     for (values, mode) in [("cronJobs=none", "none"), ("cronJobs=marked,fullnameOverride=renamed", "marked")] {
         run("upgrade", &["--set", values]).unwrap();
         let error = run("upgrade", &["--set-string=image.tag=next"]).unwrap_err();
-        assert!(error.contains(&format!("the release runs with cronJobs={mode}")), "{error}");
-        assert!(error.contains("helm upgrade green CHART -n green --reset-then-reuse-values"), "{error}");
+        assert!(error.contains("cronJobs is not set") && error.contains("--reset-then-reuse-values"), "{error}");
         assert!(error.contains(UNDER_GITOPS), "{error}");
         run("upgrade", &["--set-string=image.tag=next", "--reset-then-reuse-values"]).unwrap();
         assert!(has_flag(&format!("--cronjob-controller={mode}")));
     }
     run("upgrade", &["--set=cronJobs=all"]).unwrap();
-    assert!(!has_flag("--cronjob-controller="));
+    assert!(has_flag("--cronjob-controller=all"));
 
-    run("upgrade", &[r#"--set-json=notifications.receivers=[{"name":"a","type":"slack","secretName":"a"}]"#]).unwrap();
+    let receivers = r#"--set-json=notifications.receivers=[{"name":"a","type":"slack","secretName":"a"}]"#;
+    run("upgrade", &["--set=cronJobs=all,fullnameOverride=renamed", receivers]).unwrap();
     let error = run("upgrade", &["--set=cronJobs=marked"]).unwrap_err();
     assert!(error.contains("--set notifications.allowNoReceivers=true") && has_flag("--config="), "{error}");
     assert!(error.contains(UNDER_GITOPS), "{error}");
-    run("upgrade", &["--set=notifications.allowNoReceivers=true"]).unwrap();
+    run("upgrade", &["--set=cronJobs=all,notifications.allowNoReceivers=true"]).unwrap();
     run("upgrade", &["--set=cronJobs=marked"]).unwrap();
 }
 
@@ -393,7 +391,7 @@ async fn requests_for_the_lease_travel_at_the_level_for_leader_election(plane: &
 }
 
 fn everything_is_deleted_again(plane: &ControlPlane) {
-    plane.kubectl_ok(&["delete", "--wait=false", "-f", &install_yaml()]);
+    plane.kubectl_ok(&["delete", "--wait=false", "-f", &manifest()]);
     let cluster_wide = installed().into_iter().filter(|object| object["metadata"]["namespace"].is_null());
     for object in cluster_wide.filter(|object| object["kind"] != "Namespace") {
         let (kind, called) = (object["kind"].as_str().unwrap(), object["metadata"]["name"].as_str().unwrap());

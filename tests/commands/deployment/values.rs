@@ -4,7 +4,9 @@ use serde_json::{Value, json};
 
 use crate::deployment::chart::takes_its_flags;
 use crate::deployment::manifests::selectors_meet_the_pods;
-use crate::deployment::objects::{CHART, NAMESPACE, charted, name, object, rights, run, template, text, texts};
+use crate::deployment::objects::{
+    CHART, NAMESPACE, charted, name, object, rejection, rights, run, template, text, texts,
+};
 use crate::support::binaries::find;
 
 fn made(values: &[&str]) -> Vec<Value> {
@@ -54,7 +56,6 @@ fn the_priority_level_can_be_chosen_and_has_its_default_also_if_older_values_are
 #[test]
 #[ignore = "needs Helm"]
 fn a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative() {
-    let helm = find("helm");
     let flags = [
         ("metrics-bind-address", ":9443", "metrics.port"),
         ("metrics-secure", "false", "config.metrics.secure"),
@@ -63,6 +64,7 @@ fn a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative
         ("leader-elect-resource-name", "mine", "config.leaderElection.resourceName"),
         ("leader-elect-resource-namespace", "leases", "config.leaderElection.resourceNamespace"),
         ("logging-format", "text", "logging.format"),
+        ("cronjob-controller", "marked", "set cronJobs"),
         ("observe", "all", "set observe"),
         ("diagnose", "false", "set diagnose"),
         ("read-logs", "true", "set readLogs"),
@@ -83,6 +85,7 @@ fn a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative
         (r#"config={"metrics":{"bindAddress":":9443"}}"#, "config.metrics.bindAddress", "metrics.port"),
         (r#"config={"health":{"bindAddress":"0"}}"#, "config.health.bindAddress", "port 8081"),
         (r#"config={"controllers":{"diagnose":false}}"#, "config.controllers.diagnose", "set diagnose"),
+        (r#"config={"controllers":{"cronJobController":"marked"}}"#, "cronJobController", "set cronJobs"),
         ("readLogs=true,diagnose=false", "readLogs=true", "set diagnose"),
         (r#"cronJobs="none",rbac.jobs=true"#, "rbac.jobs=true", "cronJobs=marked"),
         (r#"cronJobs="none",adoptionPolicy.create=true"#, "adoptionPolicy.create=true", "cronJobs=marked"),
@@ -103,9 +106,8 @@ fn a_setting_that_other_objects_would_not_follow_is_rejected_with_an_alternative
         cases.push((value.to_owned(), field.to_owned(), instead.to_owned()));
     }
     for (value, complaint, instead) in cases {
-        let output = run(&helm, &["template", "x", CHART, "--kube-version=1.36.0", &format!("--set-json={value}")]);
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && said.contains(&complaint) && said.contains(&instead), "{value}: {said}");
+        let said = rejection(&value);
+        assert!(said.contains(&complaint) && said.contains(&instead), "{value}: {said}");
     }
 }
 
@@ -287,7 +289,7 @@ fn names_that_look_like_something_else_stay_names() {
             "--namespace",
             called,
             "--kube-version=1.36.0",
-            "--set-json=networkPolicy.create=true",
+            "--set=cronJobs=all,networkPolicy.create=true",
         ];
         arguments.extend(everywhere.iter().chain(&optional).map(String::as_str));
         arguments.push(&lease);

@@ -77,7 +77,8 @@ fn a_missing_file_does_not_stop_the_controller() {
 
     let directory = Directory::new(RECEIVERS);
     let (_server, kubeconfig) = api_server(directory.0.path(), &[]);
-    let flags = "run --config=config.yaml --logging-format=json --metrics-bind-address=0 --health-probe-bind-address=0";
+    let flags = "run --cronjob-controller=all --config=config.yaml --logging-format=json \
+                 --metrics-bind-address=0 --health-probe-bind-address=0";
     let mut running = Running::start(directory.command(flags).args(["--kubeconfig", &kubeconfig]));
     running.logged("caches have synced; starting workers", |_| true);
     assert!(running.seen.iter().any(|line| line["level"] == "WARN" && line["error"].to_string().contains("team.url")));

@@ -48,7 +48,7 @@ async fn the_real_server_decides_who_reads_the_metrics() {
     let kubeconfig = plane.service_account_kubeconfig("controller", "default", "controller");
     let mut running = Running::start(
         binary()
-            .args(["run", "--logging-format=json", "--metrics-bind-address=127.0.0.1:0"])
+            .args(["run", "--cronjob-controller=all", "--logging-format=json", "--metrics-bind-address=127.0.0.1:0"])
             .args(["--health-probe-bind-address=127.0.0.1:0", "--kubeconfig"])
             .arg(kubeconfig),
     );
@@ -108,7 +108,13 @@ async fn rejections_and_pages_read_like_those_of_the_built_in_controller_manager
     let (prometheus, stranger) = (token("prometheus"), token("stranger"));
     let mut running = Running::start(
         binary()
-            .args(["run", "--logging-format=json", "--controllers=kubernetes-cronjob", "--leader-elect=false"])
+            .args([
+                "run",
+                "--cronjob-controller=all",
+                "--logging-format=json",
+                "--controllers=kubernetes-cronjob",
+                "--leader-elect=false",
+            ])
             .args(["--metrics-bind-address=127.0.0.1:0", "--health-probe-bind-address=0", "--kubeconfig"])
             .arg(plane.service_account_kubeconfig("controller", "default", "controller")),
     );

@@ -20,7 +20,7 @@ async fn flagz_shows_which_layer_set_each_flag() {
     let file = file.to_str().unwrap();
     let mut running = Running::start(
         binary()
-            .args(["run", "--kubeconfig", &kubeconfig, "--kube-api-qps=3"])
+            .args(["run", "--cronjob-controller=all", "--kubeconfig", &kubeconfig, "--kube-api-qps=3"])
             .env("CRONJOB_CONTROLLER_CONFIG", file)
             .env("CRONJOB_CONTROLLER_KUBE_API_QPS", "2")
             .env("CRONJOB_CONTROLLER_KUBE_API_BURST", "2")

@@ -5,6 +5,7 @@ mod controlplane;
 mod documents;
 mod layers;
 mod logs;
+mod mode;
 mod namespaces;
 mod observe;
 mod ports;

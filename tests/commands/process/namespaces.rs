@@ -20,7 +20,14 @@ const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces";
 fn start(kubeconfig: &Path, namespaces: &str, flags: &[&str]) -> Running {
     Running::start(
         binary()
-            .args(["run", "--logging-format=json", "--metrics-secure=false", "--namespaces", namespaces])
+            .args([
+                "run",
+                "--cronjob-controller=all",
+                "--logging-format=json",
+                "--metrics-secure=false",
+                "--namespaces",
+                namespaces,
+            ])
             .args(["--metrics-bind-address=127.0.0.1:0", "--health-probe-bind-address=127.0.0.1:0"])
             .args(flags)
             .arg("--kubeconfig")

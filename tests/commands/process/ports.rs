@@ -64,7 +64,14 @@ async fn an_unusable_certificate_stops_no_controller() {
     let (_server, kubeconfig) = api_server(folder.path(), &[]);
     let mut running = Running::start(
         binary()
-            .args(["run", "--logging-format=json", "--controllers=kubernetes-cronjob", "--kubeconfig", &kubeconfig])
+            .args([
+                "run",
+                "--cronjob-controller=all",
+                "--logging-format=json",
+                "--controllers=kubernetes-cronjob",
+                "--kubeconfig",
+                &kubeconfig,
+            ])
             .args(["--metrics-bind-address=127.0.0.1:0", "--health-probe-bind-address=127.0.0.1:0"])
             .args(["--tls-cert-file=no/such/tls.crt", "--tls-private-key-file=no/such/tls.key"]),
     );
@@ -84,7 +91,14 @@ fn a_port_that_is_taken_is_named_with_its_flag_and_ends_with_code_1() {
         ("--metrics-bind-address", "--health-probe-bind-address"),
         ("--health-probe-bind-address", "--metrics-bind-address"),
     ] {
-        let output = run(&["run", "--kubeconfig", &kubeconfig, &format!("{flag}={address}"), &format!("{other}=0")]);
+        let output = run(&[
+            "run",
+            "--cronjob-controller=all",
+            "--kubeconfig",
+            &kubeconfig,
+            &format!("{flag}={address}"),
+            &format!("{other}=0"),
+        ]);
         assert_eq!(output.status.code(), Some(1), "{flag}");
         let told = text(&output.stderr);
         assert!(told.contains(&format!("error: cannot listen on {address} ({flag})")), "{told}");

@@ -54,7 +54,13 @@ async fn a_cronjob_created_right_after_a_restore_runs_although_resource_versions
     let client = plane.client().await;
     let mut running = Running::start(
         binary()
-            .args(["run", "--logging-format=json", "--controllers=kubernetes-cronjob", "--leader-elect=false"])
+            .args([
+                "run",
+                "--cronjob-controller=all",
+                "--logging-format=json",
+                "--controllers=kubernetes-cronjob",
+                "--leader-elect=false",
+            ])
             .args(["--metrics-bind-address=0", "--health-probe-bind-address=0", "--kubeconfig"])
             .arg(plane.admin_kubeconfig()),
     );

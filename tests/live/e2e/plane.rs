@@ -1,5 +1,5 @@
 //! The real control plane, in real time: etcd, kube-apiserver, kube-controller-manager without its CronJob controller,
-//! and a fake kubelet. The binary under test has the flags, service account and permissions of `deploy/install.yaml`
+//! and a fake kubelet. The binary under test has the flags, service account and permissions of `deploy/install-replace.yaml`
 //! with the component `jobs`. The built-in Job controller runs the Jobs that do not name ours.
 
 use std::path::Path;
@@ -32,7 +32,7 @@ const OTHERS: &str = "garbage-collector-controller,resourcequota-controller,serv
 /// Many scenarios share one: its own limits would show as delays.
 const OTHERS_FLAGS: &[&str] = &["--kube-api-qps=500", "--kube-api-burst=1000"];
 
-const INSTALL: &str = "deploy/install.yaml";
+const INSTALL: &str = "deploy/install-replace.yaml";
 /// What the component adds, and the flag that it sets.
 const JOBS: &str = "deploy/kustomize/components/jobs/rbac.yaml";
 const CONTROLLERS: &str = "--controllers=*,kubernetes-job,kubernetes-ttl-after-finished";
@@ -92,7 +92,7 @@ impl Plane {
         tokio_util::task::TaskTracker::new().spawn(kubelet::run(self.client.clone()))
     }
 
-    /// Starts the binary under test with `flags` more; answers its process id.
+    /// Starts the binary under test with `flags`, which override the manifest's. Returns its process id.
     pub(crate) fn start_controllers(&self, flags: &[&str]) -> u32 {
         let mut plane = self.plane.lock().unwrap();
         let pod = &self.deployment["spec"]["template"]["spec"];
@@ -112,7 +112,8 @@ impl Plane {
         }
         let ports = ["--metrics-bind-address", "--health-probe-bind-address"];
         let args = container["args"].as_array().unwrap().iter().map(text);
-        command.args(args.filter(|arg| !ports.iter().any(|port| arg.starts_with(port))));
+        let is_replaced = |arg: &str| ports.iter().chain(flags).any(|flag| flag_name(flag) == flag_name(arg));
+        command.args(args.filter(|arg| !is_replaced(arg)));
         command
             .args(ports.map(|port| format!("{port}=127.0.0.1:0")))
             .arg(format!("--kubeconfig={}", kubeconfig.display()));
@@ -260,6 +261,11 @@ pub(crate) fn documents() -> Vec<Value> {
     }
     all.append(&mut jobs);
     all
+}
+
+/// `--name` of `--name=value`.
+fn flag_name(argument: &str) -> &str {
+    argument.split_once('=').map_or(argument, |(name, _)| name)
 }
 
 fn file(path: &str) -> String {

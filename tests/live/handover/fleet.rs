@@ -185,6 +185,7 @@ fn start_process(plane: &mut ControlPlane, at: usize, incarnation: usize, proxy:
     let mut command = Command::new(env!("CARGO_BIN_EXE_cronjob-controller"));
     command.args([
         "run",
+        "--cronjob-controller=all",
         "--controllers=kubernetes-cronjob",
         "--metrics-bind-address=0",
         "--health-probe-bind-address=0",

@@ -15,8 +15,8 @@ use crate::support::process::{KillOnDrop, binary};
 const HISTORY: &str = "cronjob-controller.dev/history";
 
 fn start_controller(plane: &ControlPlane) -> KillOnDrop {
-    let flags = "run --leader-elect=false --controllers=*,kubernetes-job --job-controller=all \
-                 --metrics-bind-address=0 --health-probe-bind-address=0";
+    let flags = "run --cronjob-controller=all --controllers=*,kubernetes-job --job-controller=all \
+                 --leader-elect=false --metrics-bind-address=0 --health-probe-bind-address=0";
     let log = std::fs::File::create(plane.log("ours")).unwrap();
     KillOnDrop::spawn(binary().args(flags.split(' ')).arg("--kubeconfig").arg(plane.admin_kubeconfig()).stderr(log))
 }

@@ -1,4 +1,4 @@
-//! The Pod of deploy/install.yaml, as shipped, with the receivers of the manual, and with the user that OpenShift would
+//! The Pod of deploy/install-replace.yaml, as shipped, with the receivers of the manual, and with the user that OpenShift would
 //! assign.
 
 use chrono::{DurationRound, FixedOffset, TimeDelta};
@@ -12,11 +12,11 @@ use crate::node::receiver::Receiver;
 use crate::node::replica;
 use crate::node::workload::{LEAP_DAY, cronjob, mark_adopted};
 
-pub(crate) fn the_pod_of_install_yaml_runs(node: &Node) {
+pub(crate) fn the_pod_of_install_replace_yaml_runs(node: &Node) {
     let workloads = node.create_namespace("manifest");
     let node = node.in_namespace(NAMESPACE);
     node.import_controller(&format!("{NAME}:{}", env!("CARGO_PKG_VERSION")));
-    node.run("kubectl", &["apply", "--filename=deploy/install.yaml"]);
+    node.run("kubectl", &["apply", "--filename=deploy/install-replace.yaml"]);
     node.kubectl(&["scale", "deployment", NAME, "--replicas=1"]);
     check_replica(&workloads, replica::IMAGE_USER);
     let receiver = Receiver::start(&workloads);

@@ -103,7 +103,7 @@ fn the_managed_preset_runs_containers_on_a_real_node() {
     }
     installation::uninstall(&node);
     if is_selected(MANIFEST) {
-        manifest::the_pod_of_install_yaml_runs(&node);
+        manifest::the_pod_of_install_replace_yaml_runs(&node);
     }
     assert!(failed.is_empty(), "failed cases: {failed:?}");
 }

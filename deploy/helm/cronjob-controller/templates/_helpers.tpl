@@ -102,6 +102,20 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- list "*" $kubernetes $volcano $jobs $ttl | compact | join "," -}}
 {{- end -}}
 
+{{- /* Fails without a mode. No default is safe both where the built-in controller is on and where it is off. */ -}}
+{{- define "cc.checkMode" -}}
+{{- if not .Values.cronJobs -}}
+{{- $lines := list
+  "cronJobs is not set. Set it to one of these:"
+  "  none    runs no CronJob, and only observes those of the built-in controller"
+  "  marked  runs the adopted CronJobs, and leaves the others to the built-in controller"
+  "  all     runs every CronJob; the built-in controller must be off"
+  "To keep the values of an installed release, pass your values file with -f, or add --reset-then-reuse-values."
+  "Under a GitOps tool, change the values in Git instead." -}}
+{{- fail (join "\n" $lines) -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* Fails for what other objects of the chart would not follow. */ -}}
 {{- define "cc.check" -}}
 {{- $owned := dict

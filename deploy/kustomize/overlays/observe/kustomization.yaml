@@ -3,7 +3,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
-  - ../default
+  - ../common
 patches:
   # The status subresource stores the history annotation and cannot change the spec.
   - target:

@@ -17,14 +17,21 @@ fn file(body: &str) -> (TempDir, PathBuf) {
     (folder, path)
 }
 
-/// Loads the configuration of `run` from this file, these environment variables and these flags.
+/// Loads the configuration of `run` from this file, these environment variables and these flags. If none of them
+/// names the mode, a flag for it is added.
 fn loaded(file: Option<&Path>, variables: &[(&str, &str)], flags: &[&str]) -> Result<Loaded, LoadError> {
     let mut line: Vec<OsString> = vec!["cronjob-controller".into(), "run".into()];
     line.extend(flags.iter().map(Into::into));
     if let Some(file) = file {
         line.extend(["--config".into(), file.into()]);
     }
-    load(&line, &Environment::of(variables))
+    let environment = Environment::of(variables);
+    let result = load(&line, &environment);
+    if !matches!(result, Err(LoadError::NoMode)) {
+        return result;
+    }
+    line.push("--cronjob-controller=all".into());
+    load(&line, &environment)
 }
 
 fn validate_file(path: &Path) -> Vec<ConfigIssue> {

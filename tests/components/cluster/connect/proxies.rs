@@ -100,7 +100,13 @@ async fn run_follows_the_kubeconfig_list_the_context_flag_and_the_proxy_variable
         cluster["server"] = format!("https://0.0.0.0:{}", server.port).into();
         let files = [home.path("none"), home.write("first", "current-context: x"), home.kubeconfig(cluster, json!({}))];
         let mut process = tokio::process::Command::new(env!("CARGO_BIN_EXE_cronjob-controller"))
-            .args(["run", "--context=c", "--metrics-bind-address=0", "--health-probe-bind-address=0"])
+            .args([
+                "run",
+                "--cronjob-controller=all",
+                "--context=c",
+                "--metrics-bind-address=0",
+                "--health-probe-bind-address=0",
+            ])
             .env_clear()
             .envs([("KUBECONFIG", &*files.join(":")), ("HTTPS_PROXY", &url), ("NO_PROXY", no_proxy)])
             .stderr(Stdio::null())

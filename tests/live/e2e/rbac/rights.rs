@@ -1,4 +1,4 @@
-//! The permissions that `deploy/install.yaml` grants to the controllers, one by one.
+//! The permissions that `deploy/install-replace.yaml` grants to the controllers, one by one.
 
 use std::fmt;
 

@@ -19,7 +19,7 @@ use stage::Stage;
 
 /// The cases that the built-in controller of 1.34 decides differently.
 const CHANGED_SINCE_1_34: [&str; 3] = ["namesake", "taken-name", "early"];
-const COMPARED: Compared = Compared { theirs: "cronjob-controller", ours: &[] };
+const COMPARED: Compared = Compared { theirs: "cronjob-controller", ours: &["--cronjob-controller=all"] };
 /// When the script ends, in seconds from the start of its first minute: in the middle of the fifth.
 const END_S: u64 = 275;
 /// The script begins in this part of a minute.

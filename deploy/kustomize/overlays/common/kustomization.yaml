@@ -1,4 +1,5 @@
-# What deploy/install.yaml is made of: both APIs, two replicas, a budget for disruptions, priority for the Pods and the Lease.
+# What the overlays replace and observe share: both APIs, two replicas, a PodDisruptionBudget, and priority for the Pods and the Lease.
+# It names no mode, so its Pods exit unless your overlay sets --cronjob-controller.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

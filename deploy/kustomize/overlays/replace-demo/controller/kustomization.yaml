@@ -17,4 +17,4 @@ patches:
         value: 1
       - op: replace
         path: /spec/template/spec/containers/0/args
-        value: ["run", "--logging-format=text", "--log-level=debug"]
+        value: ["run", "--logging-format=text", "--log-level=debug", "--cronjob-controller=all"]

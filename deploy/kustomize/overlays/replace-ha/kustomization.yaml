@@ -1,8 +1,8 @@
-# Three replicas, spread evenly: each on a node of its own where there are three.
+# The overlay replace with three replicas, spread evenly: each on a node of its own where there are three.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
-  - ../default
+  - ../replace
 patches:
   - target:
       kind: Deployment
