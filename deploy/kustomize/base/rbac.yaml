@@ -1,4 +1,4 @@
-# What the controllers may do in the whole cluster, one rule for each resource. No secrets, pods or config maps; CronJobs are never
+# What the controllers may do in the whole cluster, one rule for each resource. No Secrets or Pods; CronJobs are never
 # changed but for their status. docs/reference/names.md lists all permissions.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -16,9 +16,8 @@ use crate::deployment::watchdog::{selects, watched};
 use crate::support::binaries::find;
 
 /// Everything that the chart can make.
-pub(crate) const ALL: [&str; 11] = [
+pub(crate) const ALL: [&str; 10] = [
     "adoptionPolicy.create=true",
-    "rbac.calendars=true",
     "rbac.jobs=true",
     "metrics.serviceMonitor.create=true",
     "metrics.prometheusRule.create=true",
@@ -80,7 +79,6 @@ fn the_chart_renders_the_objects_of_install_replace_yaml() {
 fn the_chart_renders_the_objects_of_the_optional_components() {
     let values = [
         "adoptionPolicy.create=true",
-        "rbac.calendars=true",
         "rbac.jobs=true",
         "readLogs=true",
         "metrics.serviceMonitor.create=true",

@@ -27,7 +27,7 @@ fn the_preset_renders_the_objects_of_its_manifest() {
 #[test]
 #[ignore = "needs Helm"]
 fn an_installation_for_some_namespaces_has_nothing_cluster_scoped() {
-    let values = [NAMESPACES, "rbac.jobs=true", "rbac.calendars=true"];
+    let values = [NAMESPACES, "rbac.jobs=true"];
     let objects = charted(RELEASE, &values);
     for object in &objects {
         assert!(object["metadata"]["namespace"].is_string(), "{}", name(object));

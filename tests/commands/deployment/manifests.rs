@@ -17,10 +17,9 @@ use crate::support::binaries::find;
 const OVERLAYS: [&str; 7] =
     ["common", "managed", "observe", "observe-volcano", "replace", "replace-demo", "replace-ha"];
 /// The labels last, so that they reach what the others add.
-const COMPONENTS: [&str; 12] = [
+const COMPONENTS: [&str; 11] = [
     "adoption",
     "apf",
-    "calendars",
     "diagnosis",
     "jobs",
     "logs",
@@ -200,6 +199,7 @@ fn the_roles_grant_what_is_used_and_nothing_else() {
     // Stores the run history.
     grant("ClusterRole/cronjob-controller-volcano", "batch.volcano.sh", "cronjobs", &["patch"]);
     grant("ClusterRole/cronjob-controller", "", "events", &["create", "patch"]);
+    grant("ClusterRole/cronjob-controller-calendars", "", "configmaps", &["list", "watch"]);
     for resource in ["pods", "events"] {
         grant("ClusterRole/cronjob-controller-diagnosis", "", resource, &["list", "watch"]);
     }

@@ -1,10 +1,12 @@
-//! Which mode each way to install has.
+//! Which mode each way to install has, and the permission on calendars that follows from it.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::deployment::objects::{CHART, arguments, charted, kustomized, parse, read, rejection, root, run, texts};
+use crate::deployment::objects::{
+    CHART, arguments, charted, kustomized, parse, read, rejection, rights, root, run, texts,
+};
 use crate::support::binaries::find;
 use crate::support::process::{self, text};
 
@@ -80,5 +82,36 @@ fn without_a_mode_the_chart_fails_and_explains_the_modes_as_run_does() {
     for error in [text(&without_values.stderr), rejection("cronJobs=null"), only_volcano] {
         assert!(error.contains("cronJobs is not set"), "{error}");
         assert!(explanations.iter().all(|expected| error.lines().any(|line| line == *expected)), "{error}");
+    }
+}
+
+fn may_read_calendars(objects: &[Value]) -> bool {
+    let verbs = rights(objects).into_iter().filter(|right| right.2 == "configmaps").map(|right| right.3);
+    let verbs = Vec::from_iter(verbs);
+    assert!(verbs.is_empty() || verbs == ["list", "watch"], "{verbs:?}");
+    !verbs.is_empty()
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_manifest_or_overlay_may_read_calendars_if_and_only_if_it_may_create_jobs() {
+    for (name, objects) in installations() {
+        let may_create_jobs = rights(&objects).iter().any(|right| right.2 == "jobs" && right.3 == "create");
+        assert_eq!(may_read_calendars(&objects), may_create_jobs, "{name}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_chart_grants_calendars_wherever_it_runs_cronjobs_unless_told_not_to() {
+    for (values, expected) in [
+        (r#"cronJobs="marked",rbac.jobs=true"#, true),
+        (r#"cronJobs="marked",namespaces=["shop"]"#, true),
+        (r#"cronJobs="all""#, true),
+        (r#"cronJobs="all",rbac.calendars=false"#, false),
+        (r#"cronJobs="none""#, false),
+        (r#"cronJobs="none",rbac.calendars=true"#, false),
+    ] {
+        assert_eq!(may_read_calendars(&charted("cronjob-controller", &[values])), expected, "{values}");
     }
 }

@@ -45,7 +45,6 @@ fn the_table_of_metrics_is_what_is_exported() {
 fn the_table_of_permissions_is_what_the_roles_grant() {
     let mut objects = installed();
     objects.extend(parse(&read("deploy/kustomize/components/jobs/rbac.yaml")));
-    objects.extend(parse(&read("deploy/kustomize/components/calendars/rbac.yaml")));
     objects.extend(parse(&read("deploy/kustomize/components/logs/rbac.yaml")));
     let mut rows: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for (role, group, resource, verb) in rights(&objects) {

@@ -198,6 +198,8 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
         assert!(error.contains(UNDER_GITOPS), "{error}");
         run("upgrade", &["--set-string=image.tag=next", "--reset-then-reuse-values"]).unwrap();
         assert!(has_flag(&format!("--cronjob-controller={mode}")));
+        let roles = plane.kubectl_ok(&["get", "clusterroles", "-l", "app.kubernetes.io/instance=green", "-o", "name"]);
+        assert_eq!(roles.contains("-calendars"), mode == "marked", "{roles}");
     }
     run("upgrade", &["--set=cronJobs=all"]).unwrap();
     assert!(has_flag("--cronjob-controller=all"));
@@ -323,7 +325,7 @@ fn the_service_account_may_do_what_its_roles_say_and_no_more(plane: &ControlPlan
         (NAMESPACE, "get", "secrets"),
         (NAMESPACE, "get", "pods"),
         (NAMESPACE, "patch", "pods"),
-        (NAMESPACE, "list", "configmaps"),
+        (NAMESPACE, "update", "configmaps"),
         (NAMESPACE, "create", "pods"),
         (NAMESPACE, "update", "cronjobs.batch"),
         (NAMESPACE, "delete", "cronjobs.batch"),

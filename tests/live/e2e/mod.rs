@@ -49,7 +49,6 @@ async fn every_policy_holds_on_a_real_control_plane_in_both_modes() {
     for (mode, built_in) in [("all", ",job-controller"), ("marked", ",job-controller,cronjob-controller")] {
         let plane = Plane::start(&[]).await;
         plane.start_built_in(built_in);
-        plane.allow_calendars();
         let plane = Arc::new(plane);
         let kubelet = plane.start_kubelet();
         let stages = suite::prepare(plane.clone(), suite::POLICIES.iter().collect()).await;

@@ -74,14 +74,6 @@ impl Plane {
         self.start_built_in(if jobs { ",job-controller" } else { "" });
     }
 
-    /// Grants the optional permission to read calendars.
-    pub(crate) fn allow_calendars(&self) {
-        let plane = self.plane.lock().unwrap();
-        plane.kubectl_ok(&["create", "clusterrole", "calendars", "--verb=list,watch", "--resource=configmaps"]);
-        let account = "--serviceaccount=cronjob-controller-system:cronjob-controller";
-        plane.kubectl_ok(&["create", "clusterrolebinding", "calendars", "--clusterrole=calendars", account]);
-    }
-
     /// Like [`Self::start_others`], with `more` controllers, each after a comma.
     pub(crate) fn start_built_in(&self, more: &str) {
         let controllers = format!("{OTHERS}{more}");

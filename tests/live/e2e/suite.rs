@@ -205,8 +205,9 @@ pub(crate) fn selected() -> Vec<&'static Scenario> {
 /// # Panics
 /// When there is none.
 pub(crate) fn named(name: &str) -> &'static Scenario {
-    SCENARIOS.iter().find(|scenario| scenario.full_name() == name).unwrap_or_else(|| {
-        let names: Vec<String> = SCENARIOS.iter().map(Scenario::full_name).collect();
+    let all = || SCENARIOS.iter().chain(POLICIES);
+    all().find(|scenario| scenario.full_name() == name).unwrap_or_else(|| {
+        let names: Vec<String> = all().map(Scenario::full_name).collect();
         panic!("no scenario {name}; there are\n{}", names.join("\n"))
     })
 }

@@ -174,6 +174,7 @@ fn doctor_names_missing_permissions(plane: &ControlPlane) {
 }
 
 fn cronjobs_that_would_not_run_are_reported(plane: &ControlPlane) {
+    plane.ctl("delete clusterrolebinding cronjob-controller-calendars");
     assert_has(&plane.command(1, "adopt --force --all -n typo"), "no CronJobs found in namespace typo");
     plane.send("create", &cronjob(APIS[0], "a", None));
     assert_has(&plane.command(1, "adopt a --dry-run --service-account=default/other"), "may not create jobs (batch)");

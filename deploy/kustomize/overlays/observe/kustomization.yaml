@@ -44,3 +44,16 @@ patches:
           - --logging-format=json
           - --cronjob-controller=none
           - --observe=all
+  # It runs no CronJob, so it may not read ConfigMaps.
+  - patch: |-
+      apiVersion: rbac.authorization.k8s.io/v1
+      kind: ClusterRole
+      metadata:
+        name: cronjob-controller-calendars
+      $patch: delete
+  - patch: |-
+      apiVersion: rbac.authorization.k8s.io/v1
+      kind: ClusterRoleBinding
+      metadata:
+        name: cronjob-controller-calendars
+      $patch: delete

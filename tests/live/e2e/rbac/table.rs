@@ -76,6 +76,8 @@ pub(super) static NEEDED_BY: &[Need] = &[
     need("", "pods", "create", "job-fail-job"),
     need("", "pods", "patch", "job-fail-job"),
     need("", "pods", "delete", "job-fail-job"),
+    need("", "configmaps", "list", "k8s-calendar"),
+    need("", "configmaps", "watch", "k8s-calendar"),
     need("", "events", "create", "k8s-starts"),
     need("", "events", "patch", "k8s-quota-full"),
     need("", "events", "list", WARNING_CACHED),

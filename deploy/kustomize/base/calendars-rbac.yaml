@@ -1,3 +1,5 @@
+# A CronJob that names a calendar does not run without this. RBAC cannot select by label, so it covers every ConfigMap; an account that
+# creates Jobs can mount them anyway. The overlays that run no CronJob delete it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -17,6 +19,5 @@ roleRef:
   kind: ClusterRole
   name: cronjob-controller-calendars
 subjects:
-  # kustomize adds the overlay's namespace.
   - kind: ServiceAccount
     name: cronjob-controller
