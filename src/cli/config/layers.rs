@@ -30,7 +30,7 @@ const MODES: [&str; 4] = [
     "  none    runs no CronJob, and only observes those of the built-in controller",
     "  marked  runs the adopted CronJobs, and leaves the others to the built-in controller",
     "  all     runs every CronJob; the built-in controller must be off",
-    "The variable CRONJOB_CONTROLLER_CRONJOB_CONTROLLER and the file's field controllers.cronJobController also set it.",
+    "The variable CRONJOB_CONTROLLER_CRONJOB_CONTROLLER and the field controllers.cronJobController also set it.",
 ];
 
 /// A parsed command line. For `run`, it includes the values from the file and the environment.

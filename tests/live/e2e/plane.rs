@@ -1,6 +1,7 @@
 //! The real control plane, in real time: etcd, kube-apiserver, kube-controller-manager without its CronJob controller,
-//! and a fake kubelet. The binary under test has the flags, service account and permissions of `deploy/install-replace.yaml`
-//! with the component `jobs`. The built-in Job controller runs the Jobs that do not name ours.
+//! and a fake kubelet. The binary under test has the flags, service account and permissions of
+//! `deploy/install-replace.yaml` with the component `jobs`. The built-in Job controller runs the Jobs that do not name
+//! ours.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! The Pod of deploy/install-replace.yaml, as shipped, with the receivers of the manual, and with the user that OpenShift would
-//! assign.
+//! The Pod of deploy/install-replace.yaml, as shipped, with the receivers of the manual, and with the user that
+//! OpenShift would assign.
 
 use chrono::{DurationRound, FixedOffset, TimeDelta};
 use cronjob_controller::clock::Clock;

@@ -1,7 +1,7 @@
 //! Each RBAC permission of the manifests is needed: the test removes one at a time, and a scenario must then fail.
 //!
-//! - The permissions are those of the controllers' service account in `deploy/install-replace.yaml` and the component `jobs`.
-//!   Each must have a row in [`table::NEEDED_BY`], and each row must have its permission.
+//! - The permissions are those of the controllers' service account in `deploy/install-replace.yaml` and the component
+//!   `jobs`. Each must have a row in [`table::NEEDED_BY`], and each row must have its permission.
 //! - Each round rewrites the roles without one permission, and waits until the API server denies it.
 //! - A round counts only if the controllers were denied that very permission, so a timeout on a slow machine does not.
 //!
