@@ -27,7 +27,7 @@ fn the_preset_renders_the_objects_of_its_manifest() {
 #[test]
 #[ignore = "needs Helm"]
 fn an_installation_for_some_namespaces_has_nothing_cluster_scoped() {
-    let values = [NAMESPACES, "rbac.jobs=true", "rbac.calendars=true"];
+    let values = [NAMESPACES, "rbac.jobs=true"];
     let objects = charted(RELEASE, &values);
     for object in &objects {
         assert!(object["metadata"]["namespace"].is_string(), "{}", name(object));
@@ -48,7 +48,7 @@ fn an_installation_for_some_namespaces_has_nothing_cluster_scoped() {
     }
     let lease = format!("{RELEASE}.{NAMESPACE}");
     let args = texts(&template(&objects)["spec"]["containers"][0]["args"]);
-    assert_eq!(args[3..], ["--namespaces=shop,123", &format!("--leader-elect-resource-name={lease}")]);
+    assert_eq!(args[4..], ["--namespaces=shop,123", &format!("--leader-elect-resource-name={lease}")]);
     assert_eq!(object(&objects, "Role/cronjob-controller-leader-election")["rules"][1]["resourceNames"][0], lease);
 }
 

@@ -1,6 +1,7 @@
 //! The real control plane, in real time: etcd, kube-apiserver, kube-controller-manager without its CronJob controller,
-//! and a fake kubelet. The binary under test has the flags, service account and permissions of `deploy/install.yaml`
-//! with the component `jobs`. The built-in Job controller runs the Jobs that do not name ours.
+//! and a fake kubelet. The binary under test has the flags, service account and permissions of
+//! `deploy/install-replace.yaml` with the component `jobs`. The built-in Job controller runs the Jobs that do not name
+//! ours.
 
 use std::path::Path;
 use std::process::Command;
@@ -32,7 +33,7 @@ const OTHERS: &str = "garbage-collector-controller,resourcequota-controller,serv
 /// Many scenarios share one: its own limits would show as delays.
 const OTHERS_FLAGS: &[&str] = &["--kube-api-qps=500", "--kube-api-burst=1000"];
 
-const INSTALL: &str = "deploy/install.yaml";
+const INSTALL: &str = "deploy/install-replace.yaml";
 /// What the component adds, and the flag that it sets.
 const JOBS: &str = "deploy/kustomize/components/jobs/rbac.yaml";
 const CONTROLLERS: &str = "--controllers=*,kubernetes-job,kubernetes-ttl-after-finished";
@@ -74,14 +75,6 @@ impl Plane {
         self.start_built_in(if jobs { ",job-controller" } else { "" });
     }
 
-    /// Grants the optional permission to read calendars.
-    pub(crate) fn allow_calendars(&self) {
-        let plane = self.plane.lock().unwrap();
-        plane.kubectl_ok(&["create", "clusterrole", "calendars", "--verb=list,watch", "--resource=configmaps"]);
-        let account = "--serviceaccount=cronjob-controller-system:cronjob-controller";
-        plane.kubectl_ok(&["create", "clusterrolebinding", "calendars", "--clusterrole=calendars", account]);
-    }
-
     /// Like [`Self::start_others`], with `more` controllers, each after a comma.
     pub(crate) fn start_built_in(&self, more: &str) {
         let controllers = format!("{OTHERS}{more}");
@@ -92,7 +85,7 @@ impl Plane {
         tokio_util::task::TaskTracker::new().spawn(kubelet::run(self.client.clone()))
     }
 
-    /// Starts the binary under test with `flags` more; answers its process id.
+    /// Starts the binary under test with `flags`, which override the manifest's. Returns its process id.
     pub(crate) fn start_controllers(&self, flags: &[&str]) -> u32 {
         let mut plane = self.plane.lock().unwrap();
         let pod = &self.deployment["spec"]["template"]["spec"];
@@ -112,7 +105,8 @@ impl Plane {
         }
         let ports = ["--metrics-bind-address", "--health-probe-bind-address"];
         let args = container["args"].as_array().unwrap().iter().map(text);
-        command.args(args.filter(|arg| !ports.iter().any(|port| arg.starts_with(port))));
+        let is_replaced = |arg: &str| ports.iter().chain(flags).any(|flag| flag_name(flag) == flag_name(arg));
+        command.args(args.filter(|arg| !is_replaced(arg)));
         command
             .args(ports.map(|port| format!("{port}=127.0.0.1:0")))
             .arg(format!("--kubeconfig={}", kubeconfig.display()));
@@ -260,6 +254,11 @@ pub(crate) fn documents() -> Vec<Value> {
     }
     all.append(&mut jobs);
     all
+}
+
+/// `--name` of `--name=value`.
+fn flag_name(argument: &str) -> &str {
+    argument.split_once('=').map_or(argument, |(name, _)| name)
 }
 
 fn file(path: &str) -> String {
