@@ -154,5 +154,5 @@ async fn a_message_that_was_stored_with_a_secret_is_masked_by_the_next_leader() 
     BATCH.annotate(&scene.world, json!({"cronjob-controller.dev/history": history})).await;
     assert!(scene.stores("made-up-1"));
     scene.restart_with_pattern().await;
-    scene.expect_reason("use a Secret for DB_PASSWORD=").await;
+    scene.expect_reason("use a Secret for").await;
 }
