@@ -39,6 +39,7 @@ pub(crate) fn decode_whole_job(text: &str) -> Result<(JobObject, BatchJob), Deco
         progress.rules = job.spec.pod_failure_policy.as_deref().unwrap_or_default().into();
     }
     super::job::set_managed_by(&mut object, job.spec.managed_by.as_deref(), job.spec.suspend);
+    super::job::check_shortfall(&mut object, job.spec.completions, job.spec.parallelism);
     Ok((object, job))
 }
 

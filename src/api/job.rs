@@ -16,7 +16,7 @@ use super::time::parse_rfc3339;
 use super::wire::wire;
 use crate::model::{
     CREATED_BY_ANNOTATION, ClusterText, Deletion, Finish, Flavor, JOB_CONTROLLER_NAME, Job, JobObject, JobProgress,
-    JobState, POOL_LABEL, REQUEST_ANNOTATIONS, RUN_FINALIZER, WallTime, shortened,
+    JobState, POOL_LABEL, REQUEST_ANNOTATIONS, RUN_FINALIZER, Shortfall, WallTime, shortened,
 };
 
 const MAX_REASON_BYTES: usize = 64;
@@ -40,6 +40,10 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
                 let spec: Management = serde_json::from_str(spec.get()).unwrap_or_default();
                 set_managed_by(&mut object, spec.managed_by.as_deref(), spec.suspend == Some(true));
             }
+            if let Some(spec) = job.spec.filter(|_| object.shortfall.is_some()) {
+                let spec: Size = serde_json::from_str(spec.get()).unwrap_or_default();
+                check_shortfall(&mut object, spec.completions, spec.parallelism.unwrap_or(1));
+            }
             object
         }
         Flavor::Volcano => {
@@ -55,6 +59,20 @@ pub(crate) fn decode_job_object(flavor: Flavor, text: &str) -> Result<JobObject,
 struct Management {
     managed_by: Option<String>,
     suspend: Option<bool>,
+}
+
+/// The fields of a Job's spec that say how many Pods should succeed.
+#[derive(Default, Deserialize)]
+struct Size {
+    completions: Option<i32>,
+    parallelism: Option<i32>,
+}
+
+/// Removes [`JobObject::shortfall`] if as many Pods have succeeded as the Job has asked for. A work queue has no
+/// `completions`, and asks for one Pod for each of its workers.
+pub(super) fn check_shortfall(object: &mut JobObject, completions: Option<i32>, parallelism: i32) {
+    let wanted = completions.unwrap_or(parallelism).unsigned_abs();
+    object.shortfall.take_if(|shortfall| shortfall.succeeded_pods >= wanted);
 }
 
 /// Sets [`JobProgress::managed_by`]. Our Job controller can have any name in a Job that we have created.
@@ -133,7 +151,8 @@ fn job_object(flavor: Flavor, metadata: &Meta, templates: Option<&RawValue>, mut
     let pool = metadata.label(POOL_LABEL).map(Arc::from);
     let finalizer = metadata.finalizer_index(RUN_FINALIZER);
     let progress = status.progress.map(Box::new);
-    JobObject { job: Arc::new(job), request, pool, is_ours, deletion, finalizer, progress, batch: None }
+    let shortfall = status.shortfall.map(Box::new);
+    JobObject { job: Arc::new(job), request, pool, is_ours, deletion, finalizer, progress, shortfall, batch: None }
 }
 
 /// A Job of either API. The type parameters select how much of the spec is decoded, and the shape of the status.
@@ -215,6 +234,8 @@ struct StatusSummary {
     succeeded: bool,
     completion_time: Option<WallTime>,
     progress: Option<JobProgress>,
+    /// Set if the Job has succeeded and has failed Pods. Only its spec shows whether retries have made up for them.
+    shortfall: Option<Shortfall>,
     /// Whether the Job has started and has neither active nor terminating Pods. It is always false for Volcano, whose
     /// status does not show this.
     has_no_pods: bool,
@@ -265,6 +286,7 @@ impl StatusSummary {
                 None => JobState::NoPod,
             },
             failed_pods: count(&status.failed),
+            succeeded_pods: count(&status.succeeded),
             has_backoff_limit: true,
             has_run: false,
             condition: condition
@@ -283,6 +305,10 @@ impl StatusSummary {
         };
         Self {
             progress: (first.and_then(outcome) != Some(Finish::Complete)).then(progress),
+            shortfall: (succeeded && count(&status.failed) > 0).then(|| Shortfall {
+                succeeded_pods: count(&status.succeeded),
+                completed: status.completed_indexes.as_str().unwrap_or_default().into(),
+            }),
             has_no_pods: status.start_time.is_some() && count(&status.active) == 0 && status.terminating == 0,
             start_time: status.start_time.map(|time| time.0),
             finish: first.and_then(outcome),
@@ -315,6 +341,7 @@ impl StatusSummary {
                 None => JobState::NoPod,
             },
             failed_pods: count(&status.failed),
+            succeeded_pods: count(&status.succeeded),
             has_backoff_limit: false,
             has_run: count(&status.retry_count) > 0 || has_been_running(),
             condition: phase.map(|phase| reason_and_message(phase, &state.reason, &state.message)),
@@ -327,6 +354,9 @@ impl StatusSummary {
         };
         Self {
             progress: (finish != Some(Finish::Complete)).then(progress),
+            // Volcano deletes the Pods that it retries, so they are not counted.
+            shortfall: (finish == Some(Finish::Complete) && count(&status.failed) > 0)
+                .then(|| Shortfall { succeeded_pods: count(&status.succeeded), completed: Box::default() }),
             has_no_pods: false,
             start_time: None,
             finish,

@@ -44,7 +44,8 @@ pub(crate) struct JobFindings {
     pub(crate) held_since: Option<WallTime>,
     /// When that obstacle expires even if no object changes.
     pub(crate) expiry: Option<WallTime>,
-    /// An OOM kill, a disruption or a failed probe. A Job that succeeds after one may still have left work undone.
+    /// An OOM kill, a disruption, a failed probe, or a failed Pod that was not retried. A Job that succeeds after one
+    /// may still have left work undone.
     pub(crate) survived_failure: Option<Diagnosis>,
     /// For an unfinished Job without a cause, the last Warning about it or about one of its current Pods.
     pub(crate) warning: Option<Box<str>>,
@@ -87,7 +88,7 @@ pub(crate) fn diagnose(
             findings.warning = unsuccessful.last_warning();
         }
     }
-    findings.survived_failure = newest_survived_failure(pods, events);
+    findings.survived_failure = newest_survived_failure(pods, events).or_else(|| unretried_failure(job, pods, events));
     findings.started = pods.iter().filter_map(|pod| pod.started).min();
     findings
 }
@@ -99,6 +100,20 @@ fn newest_survived_failure(pods: &[Arc<PodAttempt>], events: &[Arc<StoredEvent>]
         }
     }
     None
+}
+
+/// Why the last Pod of the succeeded `job` has failed, unless a retry has followed it. Pods that have succeeded may be
+/// missing from `pods`, so the Job's status has to show that a success is lacking.
+fn unretried_failure(job: &JobObject, pods: &[Arc<PodAttempt>], events: &[Arc<StoredEvent>]) -> Option<Diagnosis> {
+    let is_completed = job.shortfall.as_ref()?.completed_indexes();
+    let has_failed = |pod: &&Arc<PodAttempt>| {
+        pod.stage == PodStage::Failed && !pod.is_only_deleted() && !pod.member.index.is_some_and(&is_completed)
+    };
+    let last = pods.iter().filter(has_failed).max_by_key(|pod| pod.failed_at())?;
+    if pods.iter().any(|pod| pod.replaces(last)) {
+        return None;
+    }
+    Some(Diagnosis { member: last.member.clone(), ..last.failure(events)? })
 }
 
 /// Whether the obstacles of deleted Pods count. They do once the Job has been stopped, because that deletes its Pods.

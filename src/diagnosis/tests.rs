@@ -37,6 +37,7 @@ fn job(reason: Option<&str>) -> JobObject {
         since: None,
         state: if reason.is_some() { JobState::Failed } else { JobState::NoPod },
         failed_pods: 0,
+        succeeded_pods: 0,
         has_backoff_limit: true,
         has_run: false,
         completed: "".into(),
@@ -49,6 +50,7 @@ fn job(reason: Option<&str>) -> JobObject {
     let progress = Some(Box::new(progress));
     JobObject {
         batch: None,
+        shortfall: None,
         pool: None,
         job: job.into(),
         finalizer: None,

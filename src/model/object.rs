@@ -42,9 +42,27 @@ pub(crate) struct JobObject {
     pub(crate) request: Option<Box<(Arc<str>, WallTime)>>,
     /// `None` if the Job has succeeded.
     pub(crate) progress: Option<Box<JobProgress>>,
+    /// Set if the Job has succeeded without making up for all its failed Pods.
+    pub(crate) shortfall: Option<Box<Shortfall>>,
     /// The Job in full. It is set only in the cache, if the Job controller or the TTL controller runs and can decode
     /// it.
     pub(crate) batch: Option<Arc<super::BatchJob>>,
+}
+
+/// The status of a Job that has succeeded with failed Pods, and with fewer succeeded ones than it has asked for. A work
+/// queue, a `successPolicy` and Volcano's `minAvailable` allow that.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Shortfall {
+    pub(crate) succeeded_pods: u32,
+    /// `status.completedIndexes`, such as `1,3-5`.
+    pub(crate) completed: Box<str>,
+}
+
+impl Shortfall {
+    /// Returns a function that tests whether an index has succeeded.
+    pub(crate) fn completed_indexes(&self) -> impl Fn(u32) -> bool + use<> {
+        index_set(&self.completed)
+    }
 }
 
 /// What the status of a Job shows about its Pods.
@@ -52,6 +70,7 @@ pub(crate) struct JobObject {
 pub(crate) struct JobProgress {
     pub(crate) state: JobState,
     pub(crate) failed_pods: u32,
+    pub(crate) succeeded_pods: u32,
     /// Whether its failed Pods are replaced, and its containers restarted, up to a limit that fails the Job. A Volcano
     /// Job does neither without a policy, and its containers restart for ever.
     pub(crate) has_backoff_limit: bool,
@@ -261,8 +280,28 @@ pub(crate) struct CronJobGauges {
 }
 
 impl CronJobGauges {
-    /// Whether one of the alerting rules that ship with the controller may need these values.
-    pub(crate) fn are_urgent(&self, now: WallTime) -> bool {
-        self.unhealthy.is_some() || self.success_expected.is_some_and(|by| by < now)
+    /// How much the alerting rules that ship with the controller need these values.
+    pub(crate) fn priority(&self, now: WallTime) -> GaugePriority {
+        if self.unhealthy.is_some() || self.success_expected.is_some_and(|by| by < now) {
+            GaugePriority::Alerting
+        } else if self.has_policy {
+            GaugePriority::HasPolicy
+        } else {
+            GaugePriority::Other
+        }
     }
+}
+
+/// The order in which CronJobs get metrics of their own, if there are too many for all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GaugePriority {
+    /// An alert about the CronJob may be due.
+    Alerting,
+    /// A policy may delay its runs. Only its metrics keep `CronJobAdoptedNotRunning` from firing then.
+    HasPolicy,
+    Other,
+}
+
+impl GaugePriority {
+    pub(crate) const IN_ORDER: [Self; 3] = [Self::Alerting, Self::HasPolicy, Self::Other];
 }

@@ -62,8 +62,15 @@ impl CronJobSelector {
     }
 
     /// `observed_label` is the value of [`OBSERVED_LABEL`](super::OBSERVED_LABEL). A CronJob that has lost one of the
-    /// two signs of adoption (`half_adoption`) is followed whatever `--observe` selects.
-    pub(crate) fn role(self, adoption: Adoption, half_adoption: Option<Lapse>, observed_label: Option<bool>) -> Role {
+    /// two signs of adoption (`half_adoption`) is followed whatever `--observe` selects. `was_observed` is whether its
+    /// run history is that of an observed CronJob.
+    pub(crate) fn role(
+        self,
+        adoption: Adoption,
+        half_adoption: Option<Lapse>,
+        observed_label: Option<bool>,
+        was_observed: bool,
+    ) -> Role {
         let is_selected = match self.observe {
             Observe::All => observed_label != Some(false),
             Observe::Labelled => observed_label == Some(true),
@@ -74,7 +81,9 @@ impl CronJobSelector {
             (CronJobScope::None, Adoption::Marked) => Role::Unattended,
             (_, Adoption::DeadlineOnly) if half_adoption.is_some() => Role::Unattended,
             (_, Adoption::Unmarked | Adoption::LabelOnly) if is_selected || half_adoption.is_some() => Role::Observes,
-            // With a starting deadline of 0, the built-in controller starts no run to observe.
+            // With a starting deadline of 0, the built-in controller starts no run. That is reported only if it has
+            // stopped the runs of an observed CronJob.
+            (_, Adoption::DeadlineOnly) if is_selected && was_observed => Role::Observes,
             _ => Role::Ignores,
         }
     }

@@ -12,12 +12,12 @@ use kube::api::ListParams;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::details::OutdatedJobs;
-use super::{AsOf, Controller, CronJobRecord, CronJobSnapshot, pods};
+use super::{AsOf, Controller, CronJobRecord, CronJobSnapshot, pods, recorded};
 use crate::api::wire;
 use crate::client::{Client, collection};
 use crate::diagnosis::{JobFindings, LogEnd, PodAttempt, StoredEvent, diagnose};
 use crate::health::{Queues, STRANDED_AFTER};
-use crate::model::{ApiFailure, Finish, Flavor, JobObject, JobState, Policy, Uid, WallTime};
+use crate::model::{ApiFailure, Finish, Flavor, Health, JobObject, JobState, Policy, Uid, WallTime};
 
 /// For one CronJob, the Pods of this many Jobs are read.
 const MOST_JOBS: usize = 20;
@@ -268,7 +268,20 @@ impl CronJobSnapshot {
         // `trigger --failed` needs the cause of the scheduled run, whatever has run by hand since.
         let scheduled = self.unexplained_failed_job(|job| job.scheduled_time.is_some());
         let manual = self.unexplained_failed_job(|_| true).filter(|job| job.scheduled_time.is_none());
-        [slow, stranded, scheduled, manual].into_iter().flatten()
+        let unproven =
+            self.formerly_stuck_job().filter(|job| slow.iter().chain(&stranded).all(|other| other.uid != job.uid));
+        [slow, stranded, unproven, scheduled, manual].into_iter().flatten()
+    }
+
+    /// The Job that the open incident is about, if it is no longer stuck. Only its Pods show whether it has recovered.
+    fn formerly_stuck_job(&self) -> Option<&JobObject> {
+        let incident = self.cronjob.history.get().incident();
+        let problem = incident.problem.as_ref()?;
+        if problem.ended.is_some() || problem.health != Health::Blocked || incident.stuck.is_some() {
+            return None;
+        }
+        let mut unfinished = self.jobs.iter().flatten().map(|job| &**job).filter(|job| job.finish.is_none());
+        unfinished.find(|job| recorded::identity(&self.cronjob, job, problem.run.at).1 == problem.run.at)
     }
 
     /// The Jobs that count as running even while their containers crash, which only their Pods show.

@@ -15,7 +15,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
 use crate::clock::Clock;
-use crate::model::{CronJobGauges, FailureKind, JobResult, ObjectKey, Reason, RunRecord};
+use crate::model::{CronJobGauges, FailureKind, GaugePriority, JobResult, ObjectKey, Reason, RunRecord};
 use crate::util::lock::Mutex;
 
 /// The name of a CronJob controller, which is the value of the label `controller`.
@@ -61,8 +61,7 @@ pub(crate) struct RunMetrics {
 }
 
 impl RunMetrics {
-    /// Registers the metrics. At most `limit` CronJobs get gauges, and those that are unhealthy or overdue for a
-    /// success come first.
+    /// Registers the metrics. At most `limit` CronJobs get gauges, and [`GaugePriority`] says which.
     pub(crate) fn register(registry: &mut Registry, clock: Clock, limit: usize) -> Self {
         let metrics =
             Self { outcomes: Family::default(), failures: Family::default(), gauges: Arc::default(), limit, clock };
@@ -130,8 +129,8 @@ impl RunMetrics {
     /// Returns the CronJobs to export, and the number of those that exceed the limit.
     fn exported(&self) -> (GaugesByCronJob, usize) {
         let (all, now) = (self.lock(), self.clock.wall());
-        let with_urgency = |urgent: bool| all.iter().filter(move |(_, gauges)| gauges.are_urgent(now) == urgent);
-        let chosen = with_urgency(true).chain(with_urgency(false)).take(self.limit);
+        let with_priority = |priority| all.iter().filter(move |(_, gauges)| gauges.priority(now) == priority);
+        let chosen = GaugePriority::IN_ORDER.into_iter().flat_map(with_priority).take(self.limit);
         (chosen.map(|(key, health)| (key.clone(), health.clone())).collect(), all.len().saturating_sub(self.limit))
     }
 }

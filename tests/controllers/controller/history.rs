@@ -341,6 +341,22 @@ async fn per_cronjob_metrics_follow_the_label_and_prefer_unhealthy_cronjobs() {
     }
 }
 
+/// Without its metrics, a run that a policy delays would fire `CronJobAdoptedNotRunning`.
+#[tokio::test(start_paused = true)]
+async fn per_cronjob_metrics_prefer_cronjobs_with_policies_to_other_healthy_ones() {
+    let mut world = world();
+    world.create(&cronjob("a", "@daily", json!({}))).await;
+    let mut delayed = cronjob("b", "@daily", json!({}));
+    delayed["metadata"]["annotations"] = json!({"cronjob-controller.dev/jitter": "1h"});
+    world.create(&delayed).await;
+    world.run_options.metrics_limit = 1;
+    world.start();
+    world.pass_until(&today("08:01:30")).await;
+    let metrics = world.metrics();
+    assert!(metrics.contains(r#"cronjob="b""#) && !metrics.contains(r#"cronjob="a""#));
+    world.end().await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn runs_that_forbid_blocked_are_not_counted_as_missed_after_a_failover() {
     let mut replicas = Replicas::new(&today("07:59:30")).await;

@@ -334,7 +334,7 @@ groups:
           summary: "{{ $value }} terminated Pods still have the Job tracking finalizer, according to {{ $labels.pod }}."
           description: They ended more than two minutes ago. Such Pods cannot be deleted, and their Jobs may not end.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#jobpodsnotcounted
-  # From outside: needs kube-state-metrics. Sees what our own metrics cannot, such as a controller that is switched off.
+  # From outside: needs kube-state-metrics 2.20. Sees what our own metrics cannot, such as a controller that is switched off.
   - name: cronjobs-kube-state-metrics
     rules:
       - alert: CronJobOverdue

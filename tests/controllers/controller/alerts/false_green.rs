@@ -103,13 +103,14 @@ async fn a_pod_that_outlasts_its_grace_period_is_stuck_until_it_is_gone() {
         let scene = Scene::without_jobs(mode, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
         scene.until("08:00:05").await;
         create_pod(&scene.world, BATCH, "Running", json!({"running": {"startedAt": today("08:00:05")}})).await;
-        // A replacement runs.
         scene.set_job_status(json!({"startTime": today("08:00:00"), "active": 1, "ready": 1})).await;
         scene.until("08:01:00").await;
         scene.world.request(Method::DELETE, POD, &json!({"gracePeriodSeconds": 30})).await.unwrap();
         scene.expect("08:03:25", "Healthy").await;
         scene.expect("08:03:35", "Blocked").await;
         scene.world.request(Method::DELETE, POD, &json!({"gracePeriodSeconds": 0})).await.unwrap();
+        // This is the replacement, which has long been running.
+        create_pod(&scene.world, BATCH, "Running", json!({"running": {"startedAt": today("08:01:05")}})).await;
         scene.expect("08:03:40", "Healthy").await;
         scene.end().await;
     }

@@ -38,15 +38,16 @@ async fn a_wait_for_a_node_shows_its_cause_at_once_and_gets_five_minutes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stuck_pod_that_starts_ends_the_incident() {
+async fn a_stuck_pod_that_runs_for_a_minute_ends_the_incident() {
     for mode in MODES {
         let scene = Scene::without_jobs(mode, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
         scene.until("08:00:02").await;
         create_pod(&scene.world, BATCH, "Pending", no_image()).await;
         scene.set_job_status(json!({"active": 1, "ready": 0})).await;
         scene.expect("08:00:50", "Blocked").await;
-        set_pod(&scene.world, "Running", running()).await;
-        scene.expect("08:00:55", "Healthy").await;
+        set_pod(&scene.world, "Running", json!({"running": {"startedAt": today("08:00:50")}})).await;
+        scene.expect("08:01:45", "Blocked").await;
+        scene.expect("08:01:55", "Healthy").await;
         assert_eq!(scene.events(), ["08:00 stuck", "08:00 recovered"]);
         assert_eq!(scene.bodies("cloudevents")[1]["data"]["outcome"], "Running");
         assert_eq!(scene.bodies("cloudevents")[1]["data"]["message"], "The run is no longer stuck");
@@ -54,7 +55,7 @@ async fn a_stuck_pod_that_starts_ends_the_incident() {
         // Its failure is another problem, which one success ends.
         scene.set_job_status(json!({"active": 0})).await;
         scene.world.finish("default", &run_of("c", &today("08:00:00")), "Failed").await;
-        scene.expect("08:02:00", "Failing").await;
+        scene.expect("08:02:10", "Failing").await;
         scene.world.run_jobs();
         scene.run_by_hand("again", "complete").await;
         scene.expect("08:03:00", "Healthy").await;

@@ -64,15 +64,16 @@ async fn a_secret_that_is_missing_between_two_retries_is_one_problem_until_the_c
     let crashed_again = (waiting("CrashLoopBackOff"), refused("08:09:58", "08:10:00"));
     let runs = (running("08:10:00"), refused("08:00:20", "08:00:22"));
     for mode in MODES {
-        for (state, last_state) in [runs.clone(), crashed_again.clone()] {
+        for ((state, last_state), has_recovered) in [(runs.clone(), true), (crashed_again.clone(), false)] {
             let mut scene = Scene::with_secret_gone_between_retries(mode).await;
             scene.restart(config(&TYPES)).await;
             scene.expect("08:09:55", "Blocked").await;
             assert_eq!(scene.chat(), ["is stuck"]);
             scene.set_container("08:10:00", 2, state, last_state).await;
-            scene.expect("08:10:03", "Healthy").await;
-            scene.until("08:11:00").await;
-            assert_eq!(scene.chat(), ["is stuck", "recovered"]);
+            scene.expect("08:10:03", "Blocked").await;
+            assert_ne!(scene.listed().await["cause"], "MissingSecret");
+            scene.expect("08:12:00", if has_recovered { "Healthy" } else { "Blocked" }).await;
+            assert_eq!(scene.chat().contains(&"recovered".to_owned()), has_recovered);
             scene.end().await;
         }
     }
@@ -109,7 +110,7 @@ async fn the_init_container_of_a_new_pod_does_not_show_that_the_image_can_be_pul
         assert_eq!(scene.chat(), ["is stuck"]);
 
         scene.set_init_and_main("08:05:00", done("08:03:00", "08:05:00"), running("08:05:00")).await;
-        scene.expect("08:05:03", "Healthy").await;
+        scene.expect("08:06:03", "Healthy").await;
         scene.end().await;
     }
 }
@@ -123,7 +124,7 @@ async fn any_container_that_starts_ends_an_obstacle_of_the_whole_pod() {
     scene.set_pod_status("08:00:06", unschedulable()).await;
     scene.expect("08:07:00", "Blocked").await;
     scene.set_init_and_main("08:07:00", running("08:07:00"), waiting("PodInitializing")).await;
-    scene.expect("08:07:03", "Healthy").await;
+    scene.expect("08:08:03", "Healthy").await;
     scene.end().await;
 }
 
@@ -158,6 +159,6 @@ async fn a_new_pod_without_the_held_container_recovers_when_it_starts() {
     scene.set_container("08:02:05", 0, waiting("ContainerCreating"), json!({})).await;
     scene.expect("08:03:00", "Blocked").await;
     scene.set_container("08:03:00", 0, running("08:03:00"), json!({})).await;
-    scene.expect("08:03:03", "Healthy").await;
+    scene.expect("08:04:03", "Healthy").await;
     scene.end().await;
 }

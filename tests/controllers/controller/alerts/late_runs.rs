@@ -125,3 +125,35 @@ async fn a_late_failure_is_not_behind_and_holds_up_no_dependent() {
     assert_eq!(scene.alerts().len(), 1, "{:?}", scene.firing());
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_late_failure_is_the_last_result_and_outlasts_its_entry() {
+    let mut scene = Scene::after_trial(Mode::Adopted, BATCH, failing(BATCH, DAILY)).await;
+    scene.suspend("08:03:00", false).await;
+    scene.expect("08:04:00", "Failing").await;
+    assert_eq!(scene.listed().await["lastRun"]["outcome"], "Failed");
+
+    scene.runs_from("08:04:00", "complete", "5s").await;
+    scene.request("other-days", "2026-02-01..2026-02-12").await;
+    scene.expect("08:30:00", "Failing").await;
+    assert!(!scene.lists_failure());
+    scene.restart(config(&TYPES)).await;
+    scene.expect("08:35:00", "Failing").await;
+    assert_eq!(scene.chat(), ["failed"]);
+
+    scene.run_by_hand("repair", "complete").await;
+    scene.expect("08:37:00", "Healthy").await;
+    assert_eq!(scene.chat(), ["failed", "recovered"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_success_whose_entry_a_backfill_has_pushed_out_is_not_doubted() {
+    let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob(DAILY, "5s", json!({}))).await;
+    scene.until("08:01:00").await;
+    scene.request("other-days", "2026-02-01..2026-02-12").await;
+    scene.expect("08:30:00", "Healthy").await;
+    let run = scene.listed().await["lastRun"].take();
+    assert_eq!((&run["scheduledTime"], &run["outcome"]), (&json!(today("08:00:00")), &json!("Succeeded")), "{run}");
+    scene.end().await;
+}

@@ -14,6 +14,7 @@ mod false_red;
 mod first_histories;
 mod first_lists;
 mod floods;
+mod half_done;
 mod harmless;
 mod held;
 mod hidden_obstacles;
@@ -31,6 +32,8 @@ mod recoveries;
 mod rejections;
 mod rewrites;
 mod stranded;
+mod unproven;
+mod zero_deadline;
 
 use std::cell::Cell;
 use std::sync::{Arc, Mutex};
