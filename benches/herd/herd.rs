@@ -204,7 +204,7 @@ async fn try_herd(args: &Args, name: &str, lead_s: i64) -> anyhow::Result<Option
             return Ok(None);
         }
     }
-    let mut observer = Observer::start(&admin.watches, std::slice::from_ref(&world.name)).await?;
+    let mut observer = Observer::start(admin.watches.first(), std::slice::from_ref(&world.name)).await?;
     if args.every.is_none() {
         let waiting = spinner(&format!("{name}: waiting for {}, when all are due", due.format("%H:%M:%S UTC")));
         tokio::time::sleep(clock.until(due - BEFORE)).await;

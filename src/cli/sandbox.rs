@@ -235,7 +235,7 @@ fn manager(
     let setup = Setup {
         clients: Clients {
             requests: client.clone(),
-            watches: client.clone(),
+            watches: client.clone().into(),
             leases: client,
             host: address.to_string(),
         },

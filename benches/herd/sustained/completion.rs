@@ -43,7 +43,7 @@ async fn measure(args: &Args, subject: Subject) -> anyhow::Result<Vec<f64>> {
     let cluster = Cluster::start(args, subject, 0).await?;
     let (clients, clock) = (cluster.clients().await?, Clock::system());
     let pods = start_pods(&clients.requests, subject, args.length()).await?;
-    let mut observer = Observer::of_ends(&clients.watches).await?;
+    let mut observer = Observer::of_ends(clients.watches.first()).await?;
     let mut seconds = Vec::new();
     for (index, status_path) in pods.iter().enumerate() {
         let ended = observer.clock().wall();

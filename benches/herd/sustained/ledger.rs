@@ -171,7 +171,7 @@ impl Observer {
                     }
                 }
             };
-            guards.push(watch(&clients.watches, path, WHOLE, take).await?);
+            guards.push(watch(clients.watches.first(), path, WHOLE, take).await?);
         }
         create_namespace(&clients.requests, plain_pods::NAMESPACE).await?;
         TaskTracker::new().spawn(shared.stop.clone().run_until_cancelled_owned(shared.plain_pods.clone().run()));

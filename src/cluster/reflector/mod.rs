@@ -14,6 +14,7 @@
 //! - Every failure is followed by a growing backoff, even if the list before it succeeded. After an outage, both the
 //!   next request and any relist wait only a few seconds (see [`backoff`]).
 //! - A [reconnect](Connection) ends the current request or backoff, and the reflector continues at once.
+//! - A watch resumes on the socket that new requests use, which is the one that the leader checks. A list ends first.
 //! - An object that cannot be decoded is skipped, and the watch continues.
 //!
 //! Responses are interpreted as in client-go's reflector. `docs/adr/0020-own-reflector.md` explains why kube's is not

@@ -10,6 +10,7 @@ mod quiet;
 mod reconnects;
 mod requests;
 mod restored;
+mod sockets;
 
 use std::sync::Mutex;
 
@@ -50,6 +51,10 @@ impl Rig {
     }
 
     fn start(server: &Server, streamed_lists: bool) -> Self {
+        Self::of_variant(server, streamed_lists, Variant::default())
+    }
+
+    fn of_variant(server: &Server, streamed_lists: bool, variant: Variant<Thing>) -> Self {
         let changes = Arc::new(Mutex::new(Vec::new()));
         let sink = {
             let changes = changes.clone();
@@ -60,7 +65,7 @@ impl Rig {
         let metrics = ReflectorMetrics::default();
         let reflector = Reflector::new(server.client(), clock, options, Thing::decode, sink, &metrics);
         let connection = Connection::default();
-        let reflector = reflector.on_connection(connection.clone());
+        let reflector = Reflector { variant, ..reflector.on_connection(connection.clone()) };
         let (store, health) = (reflector.store(), reflector.health());
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         tasks.spawn(reflector.run(stop.clone()));

@@ -51,7 +51,7 @@ use super::readiness::Readiness;
 use super::{Options, Registration, RunOptions, Serves, Setup};
 use crate::cache::{Cache, CacheSource, CacheStatus, CacheView, Caches, Needs, qualified};
 use crate::clock::Clock;
-use crate::cluster::{ApiClient, ApiClientOptions, Connection, ReflectorMetrics, RequestMetrics};
+use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics};
 use crate::engine::{self, Supervisor};
 use crate::model::{Job, JobObject, ObjectKey};
 use crate::plan::CronJobObject;
@@ -119,17 +119,17 @@ impl Shadow {
         let tally = Tally::new(shadow_metrics, report, names, clock.wall());
         let open = Arc::new(AtomicUsize::new(0));
         let (watches, namespaces) = (clients.watches, run_options.namespaces);
-        let scope = |(namespace, seed)| CacheSource {
-            client: watches.clone(),
-            connection: Connection::default(),
+        let scope = |(index, (namespace, seed))| CacheSource {
+            client: watches.of_scope(index).client.clone(),
+            connection: watches.of_scope(index).connection.clone(),
             clock: clock.clone(),
             seed,
             metrics: reflectors.clone(),
             namespace,
         };
-        let sources: Vec<_> = instances(&namespaces, seed).into_iter().map(scope).collect();
+        let sources: Vec<_> = instances(&namespaces, seed).into_iter().enumerate().map(scope).collect();
         let caches = sources.iter().map(|source| Caches::new(source.clone(), Needs::default())).collect();
-        let shared = Shared { watches, clock, namespaces, health, caches };
+        let shared = Shared { watches: watches.first().clone(), clock, namespaces, health, caches };
         let initialize = |(registration, (source, caches)): (&&Registration, (&CacheSource, &Caches))| {
             let Serves::CronJobs(flavor) = registration.serves else { return None };
             let engine_options = engine::Options {

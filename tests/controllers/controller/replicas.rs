@@ -259,7 +259,7 @@ impl Replicas {
             kube::Client::new(way, "default")
         };
         let mut setup = default_setup(way(Some(&self.ledger)), self.world.clock.clone(), self.next);
-        setup.clients.watches = way(Some(&self.ledger));
+        setup.clients.watches = way(Some(&self.ledger)).into();
         setup.clients.leases = way(None);
         setup.election = Some(Election {
             namespace: "default".into(),

@@ -15,9 +15,9 @@ const OFFERS_HTTP2: &[u8] = b"\x02h2\x08http/1.1";
 /// Where new connections go.
 #[derive(Clone, Copy)]
 pub(super) struct Targets {
-    /// For the controller's requests, and for its watches in up to seven namespaces.
+    /// For the controller's requests, and for its watches.
     pub(super) http2: SocketAddr,
-    /// For its Lease, and for its watches in more namespaces.
+    /// For its Lease.
     pub(super) http1: SocketAddr,
     /// How long a new connection waits before it is forwarded.
     pub(super) delay: Duration,

@@ -50,10 +50,12 @@ pub(super) enum Controllers {
 pub(super) enum Transport {
     /// One HTTP/2 connection for the requests, and one for all watches.
     Http2,
-    /// The replicas have eight `--namespaces`, so each watch has an HTTP/1.1 connection of its own.
+    /// The replicas have eight `--namespaces`, and so two HTTP/2 connections for watches.
     EightNamespaces,
     /// The servers offer only HTTP/1.1, as some proxies do.
     Http1,
+    /// Like `Http2`. A server that shuts down sends GOAWAY, and then serves its open watches until the test ends.
+    SlowShutdown,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,7 +107,7 @@ impl Cluster {
         Self::start_with(placement, controllers, Transport::Http2).await
     }
 
-    /// Like [`Self::start`]. With eight namespaces, the watches begin on the server of the Lease.
+    /// Like [`Self::start`], with other connections.
     pub(super) async fn start_with(placement: Placement, controllers: Controllers, transport: Transport) -> Self {
         let permit = CLUSTERS.acquire().await.unwrap();
         turns::take(Load::Timed);
@@ -135,8 +137,11 @@ impl Cluster {
 
     async fn without_replicas(transport: Transport, permit: SemaphorePermit<'static>) -> Self {
         let mut options = Options::without_accounts();
-        if transport == Transport::Http1 {
-            options.apiserver.push("--disable-http2-serving".to_owned());
+        match transport {
+            Transport::Http1 => options.apiserver.push("--disable-http2-serving".to_owned()),
+            // This is also the time for which a server that shuts down waits for its requests.
+            Transport::SlowShutdown => options.apiserver.push("--request-timeout=20m".to_owned()),
+            Transport::Http2 | Transport::EightNamespaces => {}
         }
         let (mut plane, tasks) = (ControlPlane::start(options).await, TaskTracker::new());
         let first_address = address_of(&plane.server);
@@ -186,6 +191,7 @@ impl Cluster {
             "--metrics-bind-address=0",
             "--health-probe-bind-address=0",
             "--logging-format=json",
+            "--cronjob-controller=all",
             &format!("--job-controller={job_controller}"),
             &format!("--kubeconfig={}", self.plane.admin_kubeconfig().display()),
             &format!("--master=https://{}", self.balancer.address),
@@ -243,6 +249,13 @@ impl Cluster {
         for proxy in [&self.second_to_etcd, self.network(Server::First), self.network(Server::Second)] {
             proxy.set(Mode::Open);
         }
+    }
+
+    /// Makes the second server send GOAWAY on all its connections, by beginning its shutdown. New connections go to the
+    /// first. It needs [`Transport::SlowShutdown`].
+    pub(super) fn send_goaway_from_second(&self) {
+        self.route_to(Server::First);
+        signal(self.servers[Server::Second as usize].pid, "TERM");
     }
 
     /// Kills `server` and starts it again. New connections go to the other server.

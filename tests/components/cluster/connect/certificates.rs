@@ -17,7 +17,7 @@ async fn a_rotated_ca_file_applies_to_the_next_connection() {
     home.write("ca", new.certificate.pem());
     assert_eq!(post(&clients.requests).await.unwrap(), "200 ");
     home.write("ca", "half written");
-    assert_eq!(post(&clients.watches).await.unwrap(), "200 ");
+    assert_eq!(post(clients.watches.first()).await.unwrap(), "200 ");
     *server.tls.lock().unwrap() = old.issue().acceptor();
     assert_fails(post(&clients.leases).await, "UnknownIssuer");
     assert_fails(home.connect(server.cluster(), json!({})).await, "certificate-authority: not a PEM certificate");

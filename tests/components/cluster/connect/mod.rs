@@ -6,7 +6,7 @@ mod plugins;
 mod proxies;
 mod resending;
 
-use cronjob_controller::cluster::{Clients, Protocol, Timing, clients, load_config};
+use cronjob_controller::cluster::{Clients, Timing, clients, load_config};
 use http::Request;
 use kube::Client;
 use serde_json::{Value, json};
@@ -41,7 +41,7 @@ impl Home {
 
     async fn connect(&self, cluster: Value, user: Value) -> Result<Clients, String> {
         let config = load_config(Some(self.kubeconfig(cluster, user).as_ref())).await.map_err(with_causes)?;
-        clients(config, Protocol::Http2, Timing::default()).map_err(with_causes)
+        clients(config, Timing::default()).map_err(with_causes)
     }
 }
 

@@ -30,7 +30,7 @@ async fn a_plugin_runs_once_for_all_clients_and_returns_a_token_a_certificate_or
     ] {
         let (home, cluster) = (Home::new(), any_cluster().await);
         let clients = home.connect(cluster.clone(), plugin(&home, status)).await.unwrap();
-        for client in [&clients.requests, &clients.watches, &clients.leases] {
+        for client in [&clients.requests, clients.watches.first(), &clients.leases] {
             assert_eq!(post(client).await.unwrap(), expected);
         }
         let input: Value = serde_json::from_str(&home.read("runs")).expect("exactly one run");
@@ -49,7 +49,7 @@ async fn concurrent_401_responses_rerun_the_plugin_once_and_every_request_succee
         let home = Home::new();
         let clients = home.connect(any_cluster().await, plugin(&home, old)).await.unwrap();
         plugin(&home, new);
-        let all = [&clients.requests, &clients.watches, &clients.leases].repeat(5);
+        let all = [&clients.requests, clients.watches.first(), &clients.leases].repeat(5);
         for response in join_all(all.into_iter().map(post)).await {
             assert_eq!(response.unwrap(), expected);
         }

@@ -69,7 +69,7 @@ async fn every_client_goes_through_proxy_url_with_its_login() {
         let mut cluster = server.cluster();
         cluster["proxy-url"] = url.into();
         let clients = home.connect(cluster, json!({"token": "t"})).await.unwrap();
-        for client in [&clients.requests, &clients.watches, &clients.leases] {
+        for client in [&clients.requests, clients.watches.first(), &clients.leases] {
             assert_eq!(post(client).await.unwrap(), "200 Bearer t");
         }
         assert_eq!(log.lock().unwrap().iter().filter(|seen| seen.contains(expected)).count(), 3, "{scheme}");
