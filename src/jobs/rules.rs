@@ -75,6 +75,11 @@ named_rules! {
          controller, because the watch may have missed the adoption."
     AdoptsOnlyWhatEnds "adopts-only-what-ends"
         "A Pod with `restartPolicy: Always` is not adopted, because it would never finish."
+    StartsAfterUnknownCreate "starts-after-unknown-create"
+        "If the create of a Job's first Pod has an unknown result, `activeDeadlineSeconds` counts from its end."
+    DeadlineAsksServer "deadline-asks-server"
+        "Before a Job with active Pods fails at its deadline, the controller lists them on the API server, because \
+         the cache may not show that they have succeeded."
     DeadlineNeverOverflows "deadline-never-overflows"
         "An `activeDeadlineSeconds` of centuries does not overflow and fail the Job at once."
     UncountedPodGoes "uncounted-pod-goes"
@@ -90,9 +95,10 @@ named_rules! {
 mod tests {
     use super::*;
 
-    const TESTS: [&str; 2] = [
+    const TESTS: [&str; 3] = [
         include_str!("../../tests/components/jobs/rules.rs"),
         include_str!("../../tests/controllers/job_controller/lifecycle.rs"),
+        include_str!("../../tests/controllers/job_controller/active_deadline.rs"),
     ];
 
     #[test]

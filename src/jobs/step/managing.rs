@@ -263,7 +263,7 @@ impl Step<'_> {
 
     /// When this reconcile's decision took effect.
     fn decided_at(&self) -> WallTime {
-        self.first_sent.unwrap_or(self.now)
+        self.first_create.unwrap_or(self.now)
     }
 
     fn write_numbers(&mut self) {

@@ -448,13 +448,17 @@ async fn jobs_of_cronjobs_can_be_handed_to_the_job_controller() {
 async fn a_pod_that_is_created_and_deleted_unseen_keeps_no_job_from_ending() {
     for code in [500, 404] {
         let world = World::new();
-        // Whoever has just taken over lists Pods before it makes any.
+        world.create("late", json!({"parallelism": 0})).await;
+        // A deadline that is set after this has long passed, so the Job fails although its Pods cannot be listed.
         world.pass(90).await;
         let silent = Fault::refuse(code, None).resource("", "pods").on(Verb::Watch).on(Verb::List);
         let silent = world.sandbox.faults().install(silent);
         world.sandbox.cut_watches();
-        world.create("late", json!({"activeDeadlineSeconds": 5})).await;
-        world.pass(20).await;
+        world.patch("late", json!({"spec": {"parallelism": 1}})).await;
+        world.pass(2).await;
+        world.patch("late", json!({"spec": {"activeDeadlineSeconds": 5}})).await;
+        world.pass(18).await;
+        assert_eq!(world.sandbox.requests().of(Verb::Delete, "", "pods"), 1, "{code}");
         world.sandbox.compact(u64::MAX);
         world.sandbox.faults().remove(silent);
         world.pass(120).await;
@@ -480,7 +484,7 @@ async fn a_pod_that_ended_unseen_keeps_no_job_from_ending() {
         world.create("late", json!({"activeDeadlineSeconds": 30})).await;
         world.pass(15).await;
         world.fail(&world.active("late").await[0], 1).await;
-        world.pass(45).await;
+        world.pass(150).await;
         world.sandbox.compact(u64::MAX);
         world.sandbox.faults().remove(silent);
         world.pass(120).await;

@@ -1,5 +1,6 @@
 //! The Job controller from end to end: the production wiring on the sandbox's API server, under paused time.
 
+mod active_deadline;
 mod backlog;
 mod burst;
 mod core;
