@@ -55,7 +55,7 @@ impl Scene {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_rejection_of_a_job_is_masked_whatever_its_status_code() {
+async fn messages_masked_whatever_the_status_code() {
     for (code, api) in [400, 403, 422, 500].into_iter().flat_map(|code| APIS.map(|api| (code, api))) {
         let scene = Scene::with_pattern(Mode::Adopted, api).await;
         scene.reject_jobs(code, &format!("{DENIED} use a Secret for {QUOTED}"));
