@@ -25,6 +25,11 @@ impl Target<'_> {
     /// It sets the `ping` annotation, waits for the run history to confirm it, and removes the annotation. A dry run
     /// cannot write, so it infers the result from the CronJob instead.
     pub(super) async fn ping(&mut self) -> anyhow::Result<bool> {
+        self.ping_with(self.token).await
+    }
+
+    /// Like [`Self::ping`]. Each ping of a command needs another `value`, because only a new one is confirmed.
+    pub(super) async fn ping_with(&mut self, value: &str) -> anyhow::Result<bool> {
         let before = self.cronjob();
         if self.is_dry_run() {
             if before.controller == Controller::Unknown {
@@ -35,7 +40,7 @@ impl Target<'_> {
         if self.is_ruled_out().await? {
             return Ok(false);
         }
-        self.patch(annotation("ping", Some(self.token))).await?;
+        self.patch(annotation("ping", Some(value))).await?;
         let timeout = if before.controller == Controller::Ours { RESPONSE_TIMEOUT } else { SHORT_RESPONSE_TIMEOUT };
         // Any new value will do, since another command may have overwritten the annotation.
         let old = before.history.get().scheduling.ping;

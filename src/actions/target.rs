@@ -38,6 +38,12 @@ pub(super) fn annotation(key: &str, value: Option<&str>) -> Value {
     json!({"metadata": {"annotations": {format!("{PREFIX}{key}"): value}}})
 }
 
+/// The kubectl command that cancels the run request `id` of `cronjob` by removing its annotation.
+pub(crate) fn stop_command(client: &Client, cronjob: &CronJobRecord, id: &str) -> String {
+    let (group, key) = (wire(cronjob.flavor).group, &cronjob.key);
+    client.invocation.kubectl(&format!("annotate cronjob.{group} {} -n {} {PREFIX}run.{id}-", key.name, key.namespace))
+}
+
 impl Target<'_> {
     pub(super) fn cronjob(&self) -> Arc<CronJobRecord> {
         self.snapshot.cronjob.clone()
@@ -50,6 +56,11 @@ impl Target<'_> {
     /// Prints a result line: the CronJob's name, `text`, and the dry run suffix if there is one.
     pub(super) fn announce(&self, text: &str) {
         self.report.info(format!("{} {text}{}", self.snapshot.cronjob, self.client.suffix()));
+    }
+
+    pub(super) fn announce_job(&self, name: &str) {
+        let group = wire(self.snapshot.cronjob.flavor).group;
+        self.report.info(format!("job.{group}/{name} created{}", self.client.suffix()));
     }
 
     pub(super) fn warn(&self, text: &str) {
@@ -70,11 +81,8 @@ impl Target<'_> {
         Some(text::time(run.scheduled_time, self.snapshot.zone(self.as_of)))
     }
 
-    /// The kubectl command that cancels the run request `id` by removing its annotation.
     pub(super) fn stop_command(&self, id: &str) -> String {
-        let (group, key) = (wire(self.snapshot.cronjob.flavor).group, &self.snapshot.cronjob.key);
-        let arguments = format!("annotate cronjob.{group} {} -n {} {PREFIX}run.{id}-", key.name, key.namespace);
-        self.client.invocation.kubectl(&arguments)
+        stop_command(self.client, &self.snapshot.cronjob, id)
     }
 
     /// Rereads the CronJob from the API server and returns its JSON.

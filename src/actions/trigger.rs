@@ -1,30 +1,36 @@
 //! `trigger`: starts one run of a CronJob now.
 //!
 //! If this project's controller reconciles the CronJob, the command asks it to start the run, with a request annotation
-//! (`request.rs`). Otherwise the command creates the Job itself (`direct.rs`).
+//! (`request.rs`), and follows that request (`start.rs`). Otherwise the command creates the Job itself (`direct.rs`).
 
 use std::sync::Arc;
 
 use anyhow::bail;
 
 use super::direct;
-use super::ping::RESPONSE_TIMEOUT;
 use super::request::RunParameters;
-use super::target::{POLL, Target};
-use crate::api::wire;
+use super::start::{self, Triggered};
+use super::target::Target;
 use crate::model::Policy;
-use crate::plan::RunId;
-use crate::query::{Controller, CronJobRecord, CronJobSnapshot, Evidence};
+use crate::query::{Controller, CronJobRecord};
 
-/// Starts the run, and returns the name of its Job once the Job exists. `direct` is the flag `--direct`.
-pub(crate) async fn trigger(
-    target: &mut Target<'_>,
-    parameters: &RunParameters,
-    direct: bool,
-) -> anyhow::Result<String> {
+/// How `trigger` starts the run of one CronJob.
+pub(crate) struct TriggerOptions {
+    pub(crate) parameters: RunParameters,
+    /// `--direct`.
+    pub(crate) direct: bool,
+    /// `--failed`: the CronJob needs one run, which may wait for a slot in its pool.
+    pub(crate) is_rerun: bool,
+    /// How many members of its pool the command starts before it. Only a dry run needs to be told.
+    pub(crate) members_ahead: usize,
+}
+
+/// Starts the run. Returns once its Job exists, or with `--failed` once it waits in the queue of its pool.
+pub(crate) async fn trigger(target: &mut Target<'_>, options: &TriggerOptions) -> anyhow::Result<Triggered> {
+    let TriggerOptions { parameters, direct, is_rerun, .. } = options;
     let (cronjob, value) = (target.cronjob(), parameters.value("now")?);
     let is_direct = match cronjob.controller {
-        _ if direct => true,
+        _ if *direct => true,
         // A user who may create Jobs may lack the permission to patch the CronJob.
         Controller::Other | Controller::Unknown => !target.ping().await.unwrap_or(false),
         Controller::Ours => target.require_controller("--direct creates the Job without it").await.map(|()| false)?,
@@ -37,18 +43,33 @@ pub(crate) async fn trigger(
         bail!("Job {job} is still active, and the concurrency limit allows no further run; --force starts one anyway");
     }
     target.warn_of_freeze();
-    let name = if is_direct {
-        direct::create(target, parameters).await?
-    } else {
-        for job in cronjob.status.active.iter().filter(|_| cronjob.spec.policy == Policy::Replace && !parameters.force)
-        {
-            target.warn(&format!("concurrencyPolicy Replace deletes the active Job {}", job.name));
-        }
-        run_through_controller(target, parameters, &value).await?;
-        RunId::Manual(target.request_id().into()).job_name(&cronjob)
-    };
-    target.report.info(format!("job.{}/{name} created{}", wire(cronjob.flavor).group, target.client.suffix()));
-    Ok(name)
+    if is_direct {
+        let job = direct::create(target, parameters).await?;
+        target.announce_job(&job);
+        return Ok(Triggered::Job(job));
+    }
+
+    let own_id = target.request_id();
+    let is_needed = |live: &CronJobRecord| !is_rerun || !has_other_run(&cronjob, live, &own_id);
+    if !target.submit_if(&value, is_needed).await? {
+        target.announce("is left out: another run has started or been requested since it was listed");
+        return Ok(Triggered::LeftOut);
+    }
+    let replaces = cronjob.spec.policy == Policy::Replace && !parameters.force;
+    for job in cronjob.status.active.iter().filter(|_| replaces) {
+        target.warn(&format!("concurrencyPolicy Replace deletes the active Job {}", job.name));
+    }
+    start::follow_request(target, options, replaces && !cronjob.status.active.is_empty()).await
+}
+
+/// Whether `live` has a scheduled or a manual run that the earlier version `listed` lacks, other than that of the
+/// request `own_id`. A second command may be running, and with `--wait` the list may be hours old.
+fn has_other_run(listed: &CronJobRecord, live: &CronJobRecord, own_id: &str) -> bool {
+    let is_new = |id: &str| id != own_id && listed.history.get().progress(id).is_none();
+    let mut requests = live.history.get().scheduling.requests.iter();
+    live.status.last_schedule_time > listed.status.last_schedule_time
+        || live.open_manual_requests().any(|request| is_new(&request.id))
+        || requests.any(|progress| !progress.is_backfill && is_new(&progress.id))
 }
 
 /// The name of an active Job that prevents a new run under the CronJob's concurrency limit, if there is one.
@@ -64,50 +85,4 @@ pub(super) fn blocker(Target { snapshot, as_of, .. }: &Target<'_>, keeps_jobs: b
         return active.first().map(|job| (*job).into());
     }
     snapshot.plan(*as_of).blocker(active.into_iter())?.job
-}
-
-/// Submits the run request, and waits until the controller has recorded a Job for it or has emitted an event that
-/// explains why it has not.
-///
-/// The request annotation is removed in either case, so that a failed command does not start a run later.
-async fn run_through_controller(
-    target: &mut Target<'_>,
-    parameters: &RunParameters,
-    value: &str,
-) -> anyhow::Result<()> {
-    target.submit(value).await?;
-    if target.is_dry_run() {
-        return Ok(());
-    }
-    let (id, uid, mut rejection) = (target.request_id(), target.cronjob().uid.clone(), None);
-    let has_started =
-        |live: &CronJobRecord| live.history.get().progress(&id).is_some_and(|progress| progress.through.is_some());
-    for _ in 0..RESPONSE_TIMEOUT.as_secs() {
-        if rejection.is_some() || target.poll(POLL, has_started).await.unwrap_or(false) {
-            break;
-        }
-        let evidence = Evidence::read(target.client, &CronJobSnapshot { jobs: None, ..target.snapshot.clone() }).await;
-        let reasons = ["FailedCreate", "RequestRejected", "RequestWaiting"].into_iter();
-        let mut events = reasons.flat_map(|reason| evidence.events(&uid, reason));
-        rejection = events.find(|event| event.message.contains(&id)).map(|event| event.message.clone());
-    }
-    let removal = target.remove_request().await;
-    if let Err(error) = &removal {
-        target.warn(&format!("cannot remove the request run.{id}: {error}"));
-    }
-    match rejection {
-        _ if has_started(&target.snapshot.cronjob) => Ok(()),
-        Some(message) => bail!("{message}"),
-        // A missing event proves nothing, because the events of a CronJob that fails often are rate limited. A dry run
-        // of the Job may reveal the error instead.
-        None => bail!(
-            "the controller has recorded no Job, and the request is {}. Check `history` before you repeat it{}",
-            if removal.is_ok() { "withdrawn" } else { "still open" },
-            direct::dry_run(target, parameters)
-                .await
-                .err()
-                .map(|error| format!(". A dry run of the Job, as you, gives: {error}"))
-                .unwrap_or_default()
-        ),
-    }
 }

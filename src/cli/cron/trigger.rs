@@ -1,5 +1,6 @@
 //! `trigger`: chooses the CronJobs to run now, by name or by their failures, and starts a run of each.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -14,12 +15,13 @@ use super::failed::Choice;
 use super::logs::Printer;
 use super::session::Session;
 use super::when::When;
-use crate::actions::{self, Target};
+use crate::actions::{self, Target, TriggerOptions, Triggered};
 use crate::cli::connection::LeaseArg;
 use crate::cli::values::parse_key;
 use crate::cli::{terminal, with_causes};
 use crate::client::{DryRun, Selection};
-use crate::model::{JobObject, ObjectKey};
+use crate::model::{JobObject, ObjectKey, Uid};
+use crate::query::CronJobSnapshot;
 use crate::query::follow::Reader;
 use crate::query::logs::Containers;
 
@@ -32,8 +34,9 @@ pub(in crate::cli) struct TriggerArgs {
     /// Names of CronJobs. With --failed, it chooses among them.
     #[arg(value_name = "NAME", required_unless_present = "failed", conflicts_with = "all_namespaces")]
     names: Vec<String>,
-    /// Choose the CronJobs that have not succeeded since a scheduled run failed or was missed, unless they are running,
-    /// a suspension or a policy holds them, their work may be done, or they need a backfill. It lists them and asks first.
+    /// Choose the CronJobs that have not succeeded since a scheduled run failed or was missed, unless they are running
+    /// or about to, a suspension or a policy holds them, their work may be done, or they need a backfill. It lists them and
+    /// asks first. Behind a full pool, their runs stay queued.
     #[arg(long, conflicts_with = "logs")]
     failed: bool,
     /// With --failed, only CronJobs with these labels, for example team=shop.
@@ -79,7 +82,7 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
         Selection::Names(names)
     };
     let mut session = change.connect().await?;
-    let snapshots = if failed {
+    let mut snapshots = if failed {
         Choice { selection, since, like, reads_logs: read_logs.is_on(true), lease }.confirmed(&mut session, yes).await?
     } else {
         session.snapshots(&selection).await?
@@ -87,13 +90,21 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
     ensure!(failed || !snapshots.is_empty(), "no CronJob in {} matches", session.scope);
     let is_single = snapshots.len() == 1;
     ensure!(is_single || !logs, "--logs takes one CronJob");
+    // With --wait, a queued run keeps one of the limited workers. The CronJobs without a pool must not wait for that.
+    snapshots.sort_by_key(|snapshot| snapshot.pool_key().is_some());
+    let members_ahead = members_ahead(&snapshots);
 
     let action = async |session: &Session, target: &mut Target<'_>| {
-        let job = actions::trigger(target, &request.parameters(), direct).await?;
+        let members_ahead = members_ahead.get(&target.snapshot.cronjob.uid).copied().unwrap_or_default();
+        let options = TriggerOptions { parameters: request.parameters(), direct, is_rerun: failed, members_ahead };
+        let triggered = actions::trigger(target, &options).await?;
         let end = async {
-            if target.is_dry_run() {
-                return Ok(());
-            }
+            let job = match triggered {
+                _ if target.is_dry_run() => return Ok(()),
+                Triggered::LeftOut => return Ok(()),
+                Triggered::Job(job) => job,
+                Triggered::Queued => actions::await_slot(target).await?,
+            };
             let logs = OptionFuture::from(logs.then(|| stream_logs(target, &job)));
             let (cause, _) =
                 futures::future::join(actions::progress(target, &job, |text| terminal::note(text)), logs).await;
@@ -103,6 +114,18 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
     };
     let done_lines = if session.client.dry_run == DryRun::None { DoneLines::Shown } else { DoneLines::Hidden };
     apply_to(&session, snapshots, done_lines, action).await
+}
+
+/// For each member of a pool, how many of `snapshots` before it are in the same pool.
+fn members_ahead(snapshots: &[CronJobSnapshot]) -> BTreeMap<Uid, usize> {
+    let (mut members, mut ahead) = (BTreeMap::<ObjectKey, usize>::new(), BTreeMap::new());
+    for snapshot in snapshots {
+        let Some(pool) = snapshot.pool_key() else { continue };
+        let count = members.entry(pool).or_default();
+        ahead.insert(snapshot.cronjob.uid.clone(), *count);
+        *count += 1;
+    }
+    ahead
 }
 
 /// Streams the logs of the Job for `trigger --logs`. Only the run's outcome decides the exit code, so a log that cannot
