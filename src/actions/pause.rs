@@ -11,7 +11,7 @@ use crate::api::{rfc3339, wire};
 use crate::client::{CommandScope, FieldOwners, FieldPath, Suspect, find_leader, is_created_by_built_in, is_readopted};
 use crate::model::{Adoption, StoredHistory, WallTime};
 use crate::plan::PREFIX;
-use crate::query::text;
+use crate::query::{DueRuns, text};
 
 const PAUSE_UNTIL: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/pause-until"]);
 const RESUME: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/resume"]);
@@ -91,13 +91,25 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
     }
     patch_pause_fields(target, object, &patch, "pauses it again").await?;
     // This uses the patch's response. In any later version, a controller may already have started the run.
-    let due_run = target.startable_run();
+    let due_runs = target.snapshot.due_after_resume(target.as_of);
     target.restore_managers(&fields).await?;
     target.announce(&format!("resumed{}", next_run(target)));
-    if let Some(at) = due_run {
-        target.warn(&format!("the run scheduled for {at} is still due and starts now"));
+    if let Some(due_runs) = due_runs {
+        warn_of_due_runs(target, &due_runs);
     }
     Ok(())
+}
+
+fn warn_of_due_runs(target: &Target<'_>, due: &DueRuns) {
+    let [first, last] = [due.first, due.last].map(|at| text::time(at, target.snapshot.zone(target.as_of)));
+    let starts = if target.is_dry_run() { "would start" } else { "starts" };
+    let when = if due.is_held { "once nothing holds it back" } else { "now" };
+    target.warn(&match due.count {
+        1 => format!("the run scheduled for {first} is still due and {starts} {when}"),
+        count => format!(
+            "{count} runs, scheduled for {first} to {last}, are still due. The first {starts} {when}, and the others follow"
+        ),
+    });
 }
 
 /// Sends `patch`, and records the previous managers of the pause fields that it sets.

@@ -282,11 +282,18 @@ impl Release<'_> {
         entry.update(self.client, "/status", make_patch).await.context("cannot record its runs")
     }
 
-    /// Warns about the annotations that the built-in controller will ignore. Call it before anything is changed.
+    /// Warns about the annotations that the built-in controller will ignore, and about the variable that comes with
+    /// them. Call it before anything is changed.
     fn warn_of_policies(&self, entry: &CronJobRecord) {
+        let mut losses = Vec::new();
         if let Some(policies) = entry.policy_keys() {
-            let text = format!("the built-in controller ignores {policies}, and may start a skipped run at once");
-            self.report.warning(format!("{entry}: {text}"));
+            losses.push(format!("the built-in controller ignores {policies}, and may start a skipped run at once"));
+        }
+        if entry.policy().is_set && entry.marks().has_placeholder_deadline() {
+            losses.push("the containers of later Jobs no longer get the variable CRONJOB_SCHEDULED_TIME".to_owned());
+        }
+        if !losses.is_empty() {
+            self.report.warning(format!("{entry}: {}", losses.join("; ")));
         }
     }
 

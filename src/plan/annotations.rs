@@ -77,6 +77,11 @@ impl RunPolicy {
         Some(policy)
     }
 
+    /// Whether an annotation configures a scheduling policy, even if it is invalid or ignored.
+    pub(crate) fn has_policy_annotation(&self) -> bool {
+        self.is_set || self.errors.iter().chain(&self.warnings).any(|problem| is_policy_key(&problem.key))
+    }
+
     /// The value of `starting-deadline-seconds`: a number of seconds, or a duration.
     pub(crate) fn parse_deadline_s(value: &str) -> Result<i64, Mistake> {
         let seconds = unquoted(value).parse().ok().filter(|seconds| *seconds >= 0);

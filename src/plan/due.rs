@@ -22,15 +22,22 @@ impl Plan {
         if !keeps_runs {
             return None;
         }
-        let mut resumed = CronJobObject::clone(&self.cronjob);
+        let now = self.pending_runs().ok()?.now();
+        let plan = Self::of(Arc::new(self.cronjob.resumed()), self.calendar.clone(), local, now);
+        Self { broken_chain: self.broken_chain.clone(), ..plan }.due_run()
+    }
+}
+
+impl CronJobObject {
+    /// A copy in which every kind of pause has ended.
+    pub(crate) fn resumed(&self) -> Self {
+        let mut resumed = self.clone();
         Arc::make_mut(&mut resumed.cronjob).spec.suspend = false;
         if let Some(policy) = &mut resumed.policy {
             let policy = Arc::make_mut(policy);
             policy.pause_until = None;
             policy.pause_after_failures = None;
         }
-        let now = self.pending_runs().ok()?.now();
-        let plan = Self::of(Arc::new(resumed), self.calendar.clone(), local, now);
-        Self { broken_chain: self.broken_chain.clone(), ..plan }.due_run()
+        resumed
     }
 }

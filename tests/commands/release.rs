@@ -136,3 +136,46 @@ async fn the_waiters_and_dependents_that_stay_adopted_count_too() {
     let findings = text(&doctor.output().unwrap().stderr);
     assert!(findings.contains("CronJob extract is neither adopted nor observed"), "{findings}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_lost_variable_is_named_only_if_the_containers_had_it() {
+    let cluster = busy().await;
+    let plain = json!({"metadata": {"labels": {MANAGED: "true"}}, "spec": {"startingDeadlineSeconds": 0}});
+    cluster.add("bulk", "plain", plain).await;
+    let observed = json!({"metadata": {"annotations": {"cronjob-controller.dev/jitter": "1s"}}});
+    cluster.add("bulk", "observed", observed).await;
+    for (name, is_named) in [("extract", true), ("plain", false), ("observed", false)] {
+        let warnings = text(&release(&cluster, &[name, "--dry-run"]).output().unwrap().stderr);
+        assert_eq!(warnings.contains("CRONJOB_SCHEDULED_TIME"), is_named, "{name}: {warnings}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_release_that_explain_prints_during_an_outage_works() {
+    let cluster = busy().await;
+    for (name, annotations) in [("plain", json!({})), ("invalid", json!({"cronjob-controller.dev/jitter": "soon"}))] {
+        let metadata = json!({"labels": {MANAGED: "true"}, "annotations": annotations});
+        cluster.add("bulk", name, json!({"metadata": metadata, "spec": {"startingDeadlineSeconds": 0}})).await;
+    }
+    let expired =
+        json!({"spec": {"renewTime": cluster.due.format("%FT%T%.6fZ").to_string(), "leaseDurationSeconds": 1}});
+    let lease = "/apis/coordination.k8s.io/v1/namespaces/bulk/leases/leader";
+    for (name, has_policy) in [("extract", true), ("invalid", true), ("plain", false)] {
+        cluster.send(Method::PATCH, lease, expired.clone()).await;
+        let mut explain = binary();
+        explain.args(["explain", name, "-n", "bulk", "-o", "json", "--lease", "bulk/leader", "--kubeconfig"]);
+        let output = explain.arg(cluster.kubeconfig.path()).output().unwrap();
+        let explanation: Value = text(&output.stdout).parse().unwrap();
+        let advice = &explanation["advice"][1];
+        let (sentence, command) = (advice["text"].as_str().unwrap(), advice["command"].as_str().unwrap());
+        assert_eq!(command.contains("--without-policies"), !has_policy, "{command}");
+        assert_eq!(sentence.contains("give up this CronJob's policies"), has_policy, "{sentence}");
+
+        let directory = tempfile::tempdir().unwrap();
+        let mut pasted = binary();
+        pasted.args(command.split(' ').skip(1)).args(["--lease", "bulk/leader"]).current_dir(&directory);
+        let output = pasted.output().unwrap();
+        assert!(output.status.success(), "{command}: {}", text(&output.stderr));
+        assert!(get(&cluster, name)["metadata"]["labels"][MANAGED].is_null());
+    }
+}

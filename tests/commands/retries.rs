@@ -2,6 +2,7 @@
 
 mod listed;
 mod pools;
+mod resume;
 
 use std::io::{BufRead, BufReader, Lines, Read, Write};
 use std::process::{ChildStderr, ChildStdout, Command, Stdio};
