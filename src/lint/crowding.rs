@@ -100,9 +100,9 @@ fn finding(crowd: &[ScheduledCronJob<'_>], starts: usize, minute: WallTime) -> O
         minute.format("%Y-%m-%d %H:%M UTC"),
         examples.join(", ")
     );
-    let fix = format!("use different minutes, or set the annotation {PREFIX}jitter: 1h on them; `-o json` lists them");
+    let fix = format!("`-o json` lists them; use different minutes, or set the annotation {PREFIX}jitter: 1h on them");
     Some(
-        LintFinding { related, ..LintFinding::new(LintRule::CrowdedMinute, message, fix) }
+        LintFinding { related, ..LintFinding::new(LintRule::CrowdedMinute, message, fix).needing_adoption() }
             .on(first.object, &schedule_field(first.plan.cronjob())),
     )
 }

@@ -138,17 +138,19 @@ impl<'a> Expression<'a> {
         let message =
             format!("{text:?} runs when the day of the month is {day} and also when the day of the week is {weekday}");
         let week = ["1-7", "8-14", "15-21", "22-28"].iter().position(|week| *week == day);
-        let fix = match (week, &self.values(WEEKDAY)[..]) {
+        let finding = |fix: String| LintFinding::new(LintRule::BothDayFields, message, fix);
+        Some(match (week, &self.values(WEEKDAY)[..]) {
             _ if weekday.starts_with('+') => {
-                format!("to require both, write + before a name in the annotation {PREFIX}schedules, as in +MON")
+                let fix =
+                    format!("to require both, write + before a name in the annotation {PREFIX}schedules, as in +MON");
+                finding(fix).needing_adoption()
             }
             (Some(week), [weekday]) => {
                 let both = self.with(&[(DAY, "*"), (WEEKDAY, &format!("{weekday}#{}", week + 1))]);
-                format!("to require both, set the annotation {PREFIX}schedules: {both}")
+                finding(format!("to require both, set the annotation {PREFIX}schedules: {both}")).needing_adoption()
             }
-            _ => format!("write {} or {}", self.with(&[(WEEKDAY, "*")]), self.with(&[(DAY, "*")])),
-        };
-        Some(LintFinding::new(LintRule::BothDayFields, message, fix))
+            _ => finding(format!("write {} or {}", self.with(&[(WEEKDAY, "*")]), self.with(&[(DAY, "*")]))),
+        })
     }
 
     /// The rule `uneven-step` for the field at `index`. A step such as `*/7` restarts with each period, so its
@@ -220,7 +222,7 @@ impl<'a> Expression<'a> {
         (!short.is_empty()).then(|| {
             let message = format!("the run on day {last} is skipped in {}", short.join(", "));
             let fix = format!("use a day up to 28, or L for the last day in the annotation {PREFIX}schedules");
-            LintFinding::new(LintRule::ShortMonth, message, fix)
+            LintFinding::new(LintRule::ShortMonth, message, fix).needing_adoption()
         })
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{LintRule, Severity};
 use crate::manifest::{ManifestObject, ManifestSource, has_placeholder};
 use crate::model::shortened;
-use crate::plan::{PolicyProblem, ProblemKind};
+use crate::plan::{NEEDS_ADOPTION, PolicyProblem, ProblemKind};
 use crate::schema::path;
 
 /// The annotation that lists the ids of the rules to ignore for one object.
@@ -57,6 +57,15 @@ impl LintFinding {
         let severity =
             if matches!(problem.kind, ProblemKind::WorkingDay(_)) { Severity::Note } else { rule.severity() };
         Self { severity, ..Self::new(rule, problem.mistake.message.clone() + effect, &*problem.mistake.fix) }
+    }
+
+    /// Adds to the fix that the policy annotation which it advises needs adoption.
+    pub(super) fn needing_adoption(self) -> Self {
+        let fix = match self.fix.strip_suffix('?') {
+            Some(question) => format!("{question}? Note that {NEEDS_ADOPTION}"),
+            None => format!("{}; {NEEDS_ADOPTION}", self.fix),
+        };
+        Self { fix, ..self }
     }
 
     /// Sets the file and the line.

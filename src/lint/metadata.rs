@@ -9,7 +9,7 @@ use super::{LintFinding, LintRule, Severity};
 use crate::api::OUTPUT_POLICY;
 use crate::manifest::has_placeholder;
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, KeepOutput, MANAGED_LABEL, METRICS_LABEL, OBSERVED_LABEL};
-use crate::plan::{CronJobObject, PREFIX, PolicyProblem, ProblemKind, is_policy_key};
+use crate::plan::{CronJobObject, PREFIX, PolicyProblem, ProblemKind, is_meant_as_policy, is_policy_key};
 
 /// The labels that this controller reads on a CronJob. Their values are `"true"` or `"false"`.
 const LABELS: [&str; 3] = [MANAGED_LABEL, METRICS_LABEL, OBSERVED_LABEL];
@@ -26,7 +26,12 @@ pub(super) fn check_annotations(check: &mut Check<'_>, cronjob: &CronJobObject, 
     // A patch may lack the setting that the annotation needs.
     let is_certain = |problem: &&PolicyProblem| !(is_patch && problem.kind == ProblemKind::Ineffective);
     for problem in problems.clone().filter(is_certain).filter(|problem| !LABELS.contains(&&*problem.key)) {
-        check.add(&annotation_field(&problem.key), LintFinding::of(problem));
+        let is_ignored = matches!(problem.kind, ProblemKind::Ignored | ProblemKind::Ineffective);
+        let mut finding = LintFinding::of(problem);
+        if is_ignored && is_meant_as_policy(&problem.key) {
+            finding = finding.needing_adoption();
+        }
+        check.add(&annotation_field(&problem.key), finding);
     }
     let reported: BTreeSet<_> = problems.map(|problem| &*problem.key).collect();
     for (key, _) in entries(check, "metadata.annotations").filter(|(key, _)| !reported.contains(key)) {
@@ -40,7 +45,12 @@ pub(super) fn check_annotations(check: &mut Check<'_>, cronjob: &CronJobObject, 
 fn wrong_prefix(rule: LintRule, key: &str) -> Option<LintFinding> {
     let (prefix, name) = key.split_at(key.find('/')? + 1);
     let is_near = prefix != PREFIX && strsim::osa_distance(prefix, PREFIX) <= 4;
-    is_near.then(|| LintFinding::new(rule, "the prefix is misspelled", format!("rename it to {PREFIX}{name}")))
+    if !is_near {
+        return None;
+    }
+    let meant = format!("{PREFIX}{name}");
+    let finding = LintFinding::new(rule, "the prefix is misspelled", format!("rename it to {meant}"));
+    Some(if is_policy_key(&meant) { finding.needing_adoption() } else { finding })
 }
 
 /// Reports labels of this controller that are unknown, misspelled or have an invalid value.
@@ -89,12 +99,10 @@ pub(super) fn check_placement(check: &mut Check<'_>, flavor: Flavor) {
                 // A copy is no mistake, because Kustomize and many charts copy common metadata into the templates.
                 if check.get(expected_parent)[key] != value {
                     let fix = format!("move it to the CronJob's {expected_parent}");
-                    check.report(
-                        LintRule::MisplacedMetadata,
-                        &format!("{parent}.{key}"),
-                        "the controller does not read it here",
-                        fix,
-                    );
+                    let finding =
+                        LintFinding::new(LintRule::MisplacedMetadata, "the controller does not read it here", fix);
+                    let finding = if is_policy_key(key) { finding.needing_adoption() } else { finding };
+                    check.add(&format!("{parent}.{key}"), finding);
                 }
             }
         }

@@ -8,10 +8,10 @@ use chrono::TimeDelta;
 use super::expression::{schedule_field, split_zone};
 use super::finding::{Check, annotation_field};
 use super::structure::{JOB_SPEC, pod_templates};
-use super::{LintOptions, LintRule};
+use super::{LintFinding, LintOptions, LintRule};
 use crate::manifest::ManifestObject;
 use crate::model::{Adoption, DEADLINE_ANNOTATION, Flavor, Policy, WallTime};
-use crate::plan::{CronJobObject, Dst, PREFIX, PendingRuns, Plan};
+use crate::plan::{CronJobObject, Dst, NEEDS_ADOPTION, PREFIX, PendingRuns, Plan};
 use crate::schedule::{Zone, clock_change};
 use crate::schema::path;
 
@@ -37,7 +37,8 @@ pub(super) fn check_times(check: &mut Check<'_>, plan: &Plan, pending_runs: &Pen
     }
     if pending_runs.times().pauses_in_repeated_hour() {
         let message = "no run starts during the hour that repeats when the clocks go back";
-        check.report(LintRule::DstPause, &annotation_field(&format!("{PREFIX}dst")), message, "write auto");
+        let finding = LintFinding::new(LintRule::DstPause, message, "write auto").needing_adoption();
+        check.add(&annotation_field(&format!("{PREFIX}dst")), finding);
     }
     if cronjob.policy().dst != Dst::Upstream || pending_runs.times().interval_s().is_some() {
         return;
@@ -62,12 +63,8 @@ pub(super) fn check_times(check: &mut Check<'_>, plan: &Plan, pending_runs: &Pen
             reported.push(rule);
             let time = at.with_timezone(&clock_change::offset(fixed, at)).format("%H:%M");
             let message = format!("the run at {time} {effect} in {} ({change})", zone.name());
-            check.report(
-                rule,
-                &field,
-                message,
-                format!("choose another hour, or set the annotation {PREFIX}dst: auto"),
-            );
+            let fix = format!("choose another hour, or set the annotation {PREFIX}dst: auto");
+            check.add(&field, LintFinding::new(rule, message, fix).needing_adoption());
         }
     }
 }
@@ -140,7 +137,9 @@ pub(super) fn check_time_limit(check: &mut Check<'_>, flavor: Flavor, cronjob: &
     let fix = match flavor {
         Flavor::Kubernetes => format!("set {JOB_SPEC}.activeDeadlineSeconds"),
         Flavor::Volcano => {
-            format!("set the annotation {PREFIX}max-duration, or activeDeadlineSeconds in each Pod template")
+            format!(
+                "set activeDeadlineSeconds in each Pod template, or the annotation {PREFIX}max-duration; {NEEDS_ADOPTION}"
+            )
         }
     };
     if let Some(pool) = cronjob.pool() {

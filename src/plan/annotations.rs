@@ -18,9 +18,11 @@ use crate::schedule::Zone;
 
 /// The prefix of the keys of this controller's annotations and labels.
 pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
+/// Ends each fix that advises a policy annotation, which the built-in controller would ignore in silence.
+pub(crate) const NEEDS_ADOPTION: &str = "the annotation takes effect only if the CronJob is adopted";
 /// The annotations with [`PREFIX`] that this program writes for itself. They are not part of the policy.
 const INTERNAL_ANNOTATIONS: [&str; 2] = [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION];
-pub(super) const MAX_VALUE_BYTES: usize = 4096;
+pub(crate) const MAX_VALUE_BYTES: usize = 4096;
 /// How many `run.ID` annotations a CronJob can have at once.
 pub(crate) const MAX_REQUESTS: usize = 10;
 const MAX_WARNINGS: usize = 100;
@@ -160,13 +162,28 @@ fn unknown(key: &str) -> Mistake {
     if matches!(key, "managed" | "metrics" | "observed") {
         return Mistake::new("it is not an annotation", "set it as a label");
     }
-    let key = key.to_ascii_lowercase();
-    let similar = ANNOTATIONS.iter().map(|known| (strsim::jaro_winkler(&key, known.key), known.key));
-    let fix = match similar.max_by(|one, other| one.0.total_cmp(&other.0)) {
-        Some((0.7.., nearest)) => format!("did you mean {PREFIX}{nearest}?"),
-        _ => format!("remove it, or give it another prefix than {PREFIX}"),
+    let fix = match nearest_key(key) {
+        Some(nearest) => format!("did you mean {PREFIX}{nearest}?"),
+        None => format!("remove it, or give it another prefix than {PREFIX}"),
     };
     Mistake::new("unknown annotation", fix)
+}
+
+/// The key of the table that is most similar to `key`, if any is. Both are without the prefix.
+fn nearest_key(key: &str) -> Option<&'static str> {
+    let key = key.to_ascii_lowercase();
+    let similar = ANNOTATIONS.iter().map(|known| (strsim::jaro_winkler(&key, known.key), known.key));
+    match similar.max_by(|one, other| one.0.total_cmp(&other.0)) {
+        Some((0.7.., nearest)) => Some(nearest),
+        _ => None,
+    }
+}
+
+/// Whether this full key is that of a scheduling policy once its prefix and its spelling are corrected.
+pub(crate) fn is_meant_as_policy(key: &str) -> bool {
+    let Some((_, name)) = key.split_once('/') else { return false };
+    let annotation = Annotation::find(name).or_else(|| Annotation::find(nearest_key(name)?));
+    annotation.is_some_and(|annotation| annotation.kind.is_policy())
 }
 
 pub(super) fn too_long(fix: &str) -> Mistake {

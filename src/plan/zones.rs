@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use super::{CronJobObject, PREFIX, Times, stable_hash};
+use super::{CronJobObject, NEEDS_ADOPTION, PREFIX, Times, stable_hash};
 use crate::model::{CronJobSpec, WallTime};
 use crate::schedule::{Hint, ParseError, Schedule, Zone, ZoneError, next_start};
 
@@ -30,8 +30,8 @@ impl InvalidSchedule {
 /// How to correct `spec.schedule`, if the mistake is a common one.
 pub(crate) fn schedule_fix(error: &ParseError) -> Option<String> {
     Some(match error.hint()? {
-        hint @ Hint::Hash => format!("{hint}; write a number and set the annotation {PREFIX}jitter"),
-        hint @ Hint::Extension(_) => format!("{hint} here; use the annotation {PREFIX}schedules"),
+        hint @ Hint::Hash => format!("{hint}; write a number and set the annotation {PREFIX}jitter; {NEEDS_ADOPTION}"),
+        hint @ Hint::Extension(_) => format!("{hint} here; use the annotation {PREFIX}schedules; {NEEDS_ADOPTION}"),
         hint => hint.to_string(),
     })
 }

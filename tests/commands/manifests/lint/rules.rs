@@ -127,6 +127,42 @@ fn annotations_and_labels_must_be_valid_and_on_the_cronjob() {
 }
 
 #[test]
+fn each_fix_that_advises_a_policy_names_adoption() {
+    let berlin = |schedule| with_spec(&scheduled(schedule), "timeZone: Europe/Berlin");
+    let crowd = (0..20).map(|index| CRONJOB.replace("export", &format!("c{index}")) + "---\n").collect();
+    let advising = [
+        scheduled("0 9 1-7 * mon"),
+        scheduled("0 9 1-7 * +1"),
+        scheduled("0 0 31 * *"),
+        scheduled("0 0 L * *"),
+        scheduled("H 0 * * *"),
+        berlin("0 2 * * *"),
+        annotated(&berlin("*/5 * * * *"), "@/dst: once"),
+        with_spec(VOLCANO, "concurrencyPolicy: Forbid"),
+        annotated(VOLCANO, "@/pool: db"),
+        annotated(CRONJOB, "@/jiter: 5m"),
+        annotated(CRONJOB, "cronjob-controler.dev/dst: once"),
+        annotated(CRONJOB, "cronjob-controller.io/dst: once"),
+        annotated(CRONJOB, "@/missed-runs-limit: '5'"),
+        with_metadata(CRONJOB, "labels: {@/jitter: 5m}"),
+        crowd,
+    ];
+    let others = [
+        scheduled("0 9 30 2 5"),
+        with_spec(CRONJOB, "concurrencyPolicy: Forbid"),
+        annotated(CRONJOB, "@/notfy: team"),
+        annotated(CRONJOB, "@/metrics: 'true'"),
+    ];
+    for (manifests, names_adoption) in [(&advising[..], true), (&others, false)] {
+        for manifest in manifests {
+            let fixes = super::columns(&super::report("a", &[("a", manifest)]), &["/fix"]);
+            let is_right = |fix: &String| fix.ends_with("only if the CronJob is adopted") == names_adoption;
+            assert!(!fixes.is_empty() && fixes.iter().all(is_right), "{manifest}{fixes:?}");
+        }
+    }
+}
+
+#[test]
 fn a_make_up_working_day_is_only_a_note() {
     let event = |title, date| format!("BEGIN:VEVENT\\nSUMMARY:{title}\\nDTSTART:{date}\\nEND:VEVENT\\n");
     let file =
