@@ -38,6 +38,7 @@ impl<'a> Calendars<'a> {
         let key = object.key();
         let mut check = Check::of(object);
         super::structure::check_duplicates(&mut check);
+        super::pod::check_annotation_size(&mut check, "metadata.annotations", "the API server rejects the ConfigMap");
         let calendar = object.calendar().unwrap_or_else(|| {
             Calendar::unusable(key.clone(), None, Mistake::new("a value is not a string", "put it in quotes"))
         });

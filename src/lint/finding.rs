@@ -1,6 +1,7 @@
 //! [`LintFinding`], one mistake that `lint` reports, and [`Check`], through which the rules read an object and report
 //! their findings about it.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
@@ -18,6 +19,10 @@ pub(super) const IGNORE_ANNOTATION: &str = "cronjob-controller.dev/lint-ignore";
 pub(super) const RENDER_FIRST: &str = "render the manifest and pipe it into `lint -`";
 /// Messages and fixes are truncated to this length, because they quote values, which may be huge.
 const MAX_TEXT_LENGTH: usize = 600;
+/// Each finding has a copy of its object's name, which is truncated to this length. No valid name is longer.
+const MAX_NAME_LENGTH: usize = 253;
+/// How many unknown ids of one `lint-ignore` are reported. Each finding reads the whole annotation.
+const MAX_UNKNOWN_IDS: usize = 20;
 
 /// One mistake, with its location and a suggested fix. Findings are sorted by their fields, in the order declared here.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -94,12 +99,16 @@ pub(crate) struct ObjectName {
 impl ObjectName {
     pub(super) fn of(object: &ManifestObject) -> Self {
         Self {
-            namespace: object.value["metadata"]["namespace"].as_str().map(str::to_owned),
-            name: object.name().map(str::to_owned),
+            namespace: object.value["metadata"]["namespace"].as_str().map(clipped),
+            name: object.name().map(clipped),
             kind: if object.kind() == "ConfigMap" { "ConfigMap" } else { "CronJob" }.to_owned(),
-            api_version: object.api_version().to_owned(),
+            api_version: clipped(object.api_version()),
         }
     }
+}
+
+fn clipped(name: &str) -> String {
+    name.chars().take(MAX_NAME_LENGTH).collect()
 }
 
 impl fmt::Display for ObjectName {
@@ -122,11 +131,18 @@ impl<'a> Check<'a> {
     pub(super) fn of(object: &'a ManifestObject) -> Self {
         let mut check = Self { object, findings: Vec::new(), ignored: Vec::new() };
         let field = annotation_field(IGNORE_ANNOTATION);
-        let lines = check.get(&field).as_str().unwrap_or_default().lines().filter_map(|line| line.split('#').next());
-        for id in lines.flat_map(|line| line.split([',', ';'])).flat_map(str::split_whitespace) {
-            match LintRule::to_ignore(id) {
-                Ok(rule) => check.ignored.push(rule),
-                Err(mistake) => check.report(LintRule::UnknownId, &field, mistake.message, mistake.fix),
+        let text = check.get(&field).as_str().unwrap_or_default();
+        let lines = text.lines().filter_map(|line| line.split('#').next());
+        let ids = BTreeSet::from_iter(lines.flat_map(|line| line.split([',', ';'])).flat_map(str::split_whitespace));
+        let mut unknown = 0;
+        for id in ids {
+            if let Some(rule) = LintRule::ignorable(id) {
+                check.ignored.push(rule);
+            } else if unknown < MAX_UNKNOWN_IDS
+                && let Err(mistake) = LintRule::to_ignore(id)
+            {
+                unknown += 1;
+                check.report(LintRule::UnknownId, &field, mistake.message, mistake.fix);
             }
         }
         check

@@ -12,6 +12,7 @@
 mod calendars;
 mod coordination;
 mod crowding;
+mod cycles;
 mod expression;
 mod finding;
 mod metadata;
@@ -91,7 +92,9 @@ impl LintReport {
             report.summary.calendars += 1;
             report.add(check.findings, &check.ignored, options);
         }
+        let mut patches_by_name: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for mut check in found.patches.iter().map(Check::of) {
+            patches_by_name.entry(check.object.name()).or_default().push(check.object);
             if let Some(flavor) = structure::check_type(&mut check) {
                 report.summary.patches += 1;
                 check_present_fields(&mut check, flavor, true, options);
@@ -101,7 +104,8 @@ impl LintReport {
         for mut check in found.cronjobs.iter().map(Check::of) {
             if let Some(flavor) = structure::check_type(&mut check) {
                 report.summary.cronjobs += 1;
-                let cronjob = check_cronjob(&mut check, flavor, &found.patches, &calendars, options);
+                let patches = patches_by_name.get(&check.object.name()).map_or(&[][..], Vec::as_slice);
+                let cronjob = check_cronjob(&mut check, flavor, patches, &calendars, options);
                 scheduled.extend(cronjob.filter(|_| !check.ignored.contains(&LintRule::CrowdedMinute)));
             }
             report.add(check.findings, &check.ignored, options);
@@ -163,11 +167,12 @@ fn check_present_fields(
     Some(cronjob)
 }
 
-/// Applies the rules for one complete CronJob. Returns its schedule, if valid, for the rule `crowded-minute`.
+/// Applies the rules for one complete CronJob. Returns its schedule, if valid, for the rule `crowded-minute`. `patches`
+/// are those with its name.
 fn check_cronjob<'a>(
     check: &mut Check<'a>,
     flavor: Flavor,
-    patches: &[ManifestObject],
+    patches: &[&ManifestObject],
     calendars: &Calendars<'_>,
     options: &LintOptions,
 ) -> Option<ScheduledCronJob<'a>> {

@@ -19,6 +19,8 @@ const REJECTS_JOBS: &str = "the API server accepts the CronJob, but rejects its 
 const REJECTS_PODS: &str = "the API server accepts the CronJob, but rejects its Pods";
 const NEVER_STARTS: &str = "the API server accepts it, but the container never starts";
 const LABEL_SYNTAX: &str = "up to 63 letters and digits, with `-`, `_` or `.` between them";
+/// The API server's limit on the keys and values of an object's annotations together.
+const MAX_ANNOTATION_BYTES: usize = 256 << 10;
 
 /// Checks one Pod template.
 pub(super) struct PodCheck<'c, 'a> {
@@ -49,17 +51,13 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor) {
 
 /// Checks that each volume mount has a volume, and that references have their required fields. A Kustomize base may
 /// leave both to one of `patches`.
-pub(super) fn check_mounts(check: &mut Check<'_>, flavor: Flavor, patches: &[ManifestObject]) {
+pub(super) fn check_mounts(check: &mut Check<'_>, flavor: Flavor, patches: &[&ManifestObject]) {
     for template in pod_templates(check, flavor) {
         let (cronjob, mut pod) = (check.object, PodCheck::new(check, flavor, &template));
         let volumes = format!("{}.volumes", pod.spec);
         let known = volume_names(cronjob, &volumes);
-        let patched: BTreeSet<_> = patches
-            .iter()
-            .filter(|patch| patch.name() == cronjob.name())
-            .flat_map(|patch| volume_names(patch, &volumes))
-            .collect();
-        if patches.iter().all(|patch| patch.name() != cronjob.name()) {
+        let patched: BTreeSet<_> = patches.iter().flat_map(|patch| volume_names(patch, &volumes)).collect();
+        if patches.is_empty() {
             pod.check_references();
         }
         let is_unrendered = known.iter().any(|name| has_placeholder(name));
@@ -274,10 +272,24 @@ fn is_malformed_image(image: &str) -> bool {
 fn check_metadata(check: &mut Check<'_>, metadata: &str, rejection: &str) {
     check_labels(check, &format!("{metadata}.labels"), rejection);
     let annotations = format!("{metadata}.annotations");
+    if !check_annotation_size(check, &annotations, rejection) {
+        return;
+    }
     for (key, _) in check.entries(&annotations) {
         // Unlike a label key, an annotation key may have upper-case letters in its prefix.
         check_key(check, &format!("{annotations}.{key}"), &key.to_lowercase(), rejection);
     }
+}
+
+/// Reports the mapping `annotations` if it is too large for the API server. Returns whether it fits.
+pub(super) fn check_annotation_size(check: &mut Check<'_>, annotations: &str, rejection: &str) -> bool {
+    let size = |(key, value): (&str, &Value)| key.len() + value.as_str().map_or(0, str::len);
+    let bytes: usize = check.entries(annotations).map(size).sum();
+    if bytes > MAX_ANNOTATION_BYTES {
+        let message = format!("the annotations have {bytes} bytes, which is more than 256 KiB; {rejection}");
+        check.report(LintRule::InvalidValue, annotations, message, "move large values into a ConfigMap's data");
+    }
+    bytes <= MAX_ANNOTATION_BYTES
 }
 
 fn check_labels(check: &mut Check<'_>, labels: &str, rejection: &str) {

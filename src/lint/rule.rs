@@ -102,12 +102,19 @@ rules! {
 }
 
 impl LintRule {
+    /// Like [`Self::to_ignore`], without the search for a similar id.
+    pub(super) fn ignorable(id: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|rule| rule.id() == id && *rule != Self::Unreadable)
+    }
+
     /// Parses an id from `--ignore` or from the annotation `lint-ignore`. The rule `unreadable` cannot be ignored.
     pub(crate) fn to_ignore(id: &str) -> Result<Self, Mistake> {
         let id = id.trim();
-        match Self::ALL.iter().find(|rule| rule.id() == id) {
-            Some(Self::Unreadable) => Err(Mistake::new(format!("rule {id:?} cannot be ignored"), "remove it")),
-            Some(rule) => Ok(*rule),
+        match Self::ignorable(id) {
+            Some(rule) => Ok(rule),
+            None if id == Self::Unreadable.id() => {
+                Err(Mistake::new(format!("rule {id:?} cannot be ignored"), "remove it"))
+            }
             None => {
                 let nearest = super::suggest::nearest(id, Self::ALL.iter().map(|rule| rule.id()));
                 let fix = nearest.map_or("use an id from `lint --help`".into(), |id| format!("did you mean {id}?"));

@@ -93,10 +93,9 @@ pub(super) fn check_deadline(check: &mut Check<'_>, cronjob: &CronJobObject) {
 }
 
 /// Reports a Volcano CronJob none of whose Pods can succeed. One of `patches` may replace the tasks of a Kustomize base.
-pub(super) fn check_restart_policies(check: &mut Check<'_>, patches: &[ManifestObject]) {
+pub(super) fn check_restart_policies(check: &mut Check<'_>, patches: &[&ManifestObject]) {
     let tasks = format!("{JOB_SPEC}.tasks");
-    let replaces_tasks =
-        |patch: &ManifestObject| patch.name() == check.object.name() && !path::get(&patch.value, &tasks).is_null();
+    let replaces_tasks = |patch: &&ManifestObject| !path::get(&patch.value, &tasks).is_null();
     if patches.iter().any(replaces_tasks) {
         return;
     }

@@ -18,6 +18,8 @@ const SCHEDULING: &str = "spec.jobTemplate.spec.scheduling";
 pub(super) const JOB_SPEC: &str = "spec.jobTemplate.spec";
 /// The maximum length of a CronJob's name. The names of its Jobs are 11 characters longer, and are limited to 63.
 const MAX_NAME_LENGTH: usize = 52;
+/// How many unknown fields of one object get a specific fix. Finding one takes a pass over all its allowed fields.
+const MAX_SUGGESTIONS: usize = 50;
 
 /// Checks `apiVersion` and `kind`. Returns the API that the author meant, or `None` for an unrelated custom resource
 /// that is also called CronJob.
@@ -93,8 +95,12 @@ fn report_scheduling(check: &mut Check<'_>, cronjob: &Value) {
 /// Reports the `unknown` fields. They are errors, unless they may come from a newer Kubernetes release.
 fn report_unknown(check: &mut Check<'_>, flavor: Flavor, value: &mut Value, unknown: &[String]) {
     let mut allowed = None;
-    for field in unknown {
-        let fix = allowed.get_or_insert_with(|| AllowedFields::of(flavor, value)).fix(value, field);
+    for (index, field) in unknown.iter().enumerate() {
+        let fix = if index < MAX_SUGGESTIONS {
+            allowed.get_or_insert_with(|| AllowedFields::of(flavor, value)).fix(value, field)
+        } else {
+            "rename, move or remove it".to_owned()
+        };
         let finding = if check.object.source_of(field).is_none() {
             LintFinding::new(
                 LintRule::NotChecked,
@@ -172,7 +178,7 @@ pub(super) fn pod_templates(check: &Check<'_>, flavor: Flavor) -> Vec<String> {
 }
 
 /// Reports required fields that are missing or empty. A Kustomize base may leave a field to one of `patches`.
-pub(super) fn check_required(check: &mut Check<'_>, flavor: Flavor, patches: &[ManifestObject]) {
+pub(super) fn check_required(check: &mut Check<'_>, flavor: Flavor, patches: &[&ManifestObject]) {
     let mut required = vec![("spec.schedule".to_owned(), "add a schedule such as \"15 3 * * *\"")];
     if check.object.name().is_none() {
         required.push(("metadata.name".to_owned(), "add a name"));
@@ -195,8 +201,7 @@ pub(super) fn check_required(check: &mut Check<'_>, flavor: Flavor, patches: &[M
     let is_empty = |value: &Value| value.is_null() || value == "" || value.as_array().is_some_and(Vec::is_empty);
     required.retain(|(field, _)| is_empty(check.get(field)));
     for (field, fix) in required {
-        let sets_field =
-            |patch: &&ManifestObject| patch.name() == check.object.name() && !is_empty(path::get(&patch.value, &field));
+        let sets_field = |patch: &&&ManifestObject| !is_empty(path::get(&patch.value, &field));
         match patches.iter().find(sets_field) {
             Some(patch) => {
                 check.report(LintRule::NotChecked, &field, format!("left to the patch {}", patch.source), RENDER_FIRST)

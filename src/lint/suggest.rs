@@ -9,15 +9,19 @@ use crate::manifest::inspect_cronjob;
 use crate::model::Flavor;
 use crate::schema::{Inspection, join, path};
 
+/// Longer names are not compared, because that takes the product of their lengths.
+const MAX_COMPARED_BYTES: usize = 100;
+
 /// The candidate that differs from `text` only by case, a few typing errors or a missing ending.
 pub(super) fn nearest<'a>(text: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let text = Some(text).filter(|text| text.len() < 100)?.to_lowercase();
-    let scored = candidates.into_iter().filter_map(|candidate| {
-        let lower = candidate.to_lowercase();
-        let distance = strsim::osa_distance(&text, &lower);
-        let is_near = distance <= (text.len() / 4).clamp(1, 3) || text.len() > 5 && lower.starts_with(&text);
-        is_near.then_some((distance, candidate))
-    });
+    let text = Some(text).filter(|text| text.len() < MAX_COMPARED_BYTES)?.to_lowercase();
+    let scored =
+        candidates.into_iter().filter(|candidate| candidate.len() < MAX_COMPARED_BYTES).filter_map(|candidate| {
+            let lower = candidate.to_lowercase();
+            let distance = strsim::osa_distance(&text, &lower);
+            let is_near = distance <= (text.len() / 4).clamp(1, 3) || text.len() > 5 && lower.starts_with(&text);
+            is_near.then_some((distance, candidate))
+        });
     scored.min().map(|(_, candidate)| candidate)
 }
 

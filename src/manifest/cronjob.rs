@@ -2,13 +2,16 @@
 
 use k8s_openapi::api::{batch::v1 as batch, core::v1::PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::ManifestObject;
 use crate::api::{decode_calendar, decode_cronjob_object, wire};
 use crate::model::Flavor;
-use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject};
+use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject, Mistake};
 use crate::schema::{Inspection, typed, versions, volcano};
+
+/// The API server's limit on all values of a ConfigMap together.
+const MAX_CONFIG_MAP_BYTES: usize = 1 << 20;
 
 /// A CronJob of a manifest.
 #[derive(Debug)]
@@ -49,9 +52,26 @@ impl ManifestObject {
         self.value["metadata"]["labels"][CALENDAR_LABEL] == "true"
     }
 
-    /// The object as a calendar, if it is a ConfigMap with the label.
+    /// The object as a calendar, if it is a ConfigMap with the label. One that no cluster would store is not parsed.
     pub(crate) fn calendar(&self) -> Option<Calendar> {
-        (self.kind() == "ConfigMap" && self.is_calendar()).then(|| decode_calendar(&self.with_namespace()).ok())?
+        if self.kind() != "ConfigMap" || !self.is_calendar() {
+            return None;
+        }
+        let (text_bytes, binary_bytes) = (self.bytes_in("data", str::len), self.bytes_in("binaryData", decoded_len));
+        let bytes = text_bytes + binary_bytes;
+        if bytes > MAX_CONFIG_MAP_BYTES {
+            let field = if binary_bytes > text_bytes { "binaryData" } else { "data" };
+            let message = format!("the values have {bytes} bytes, and the API server rejects a ConfigMap over 1 MiB");
+            let mistake = Mistake::new(message, "remove past events, or export a shorter period");
+            return Some(Calendar::unusable(self.key(), Some(field.to_owned()), mistake));
+        }
+        decode_calendar(&self.with_namespace()).ok()
+    }
+
+    /// The sum of the `size` of each string in the top-level mapping `field`.
+    fn bytes_in(&self, field: &str, size: fn(&str) -> usize) -> usize {
+        let values = self.value[field].as_object().into_iter().flat_map(Map::values);
+        values.filter_map(Value::as_str).map(size).sum()
     }
 
     /// The object as JSON, with its namespace filled in because jitter and calendars depend on it.
@@ -90,6 +110,11 @@ impl ManifestObject {
         }
         Ok(Some(DecodedCronJob { flavor, cronjob, rejections }))
     }
+}
+
+/// How many bytes the text `base64` stands for.
+fn decoded_len(base64: &str) -> usize {
+    base64.bytes().filter(|byte| *byte != b'=' && !byte.is_ascii_whitespace()).count() * 3 / 4
 }
 
 /// Compares `cronjob` with the schema of its API, and replaces each invalid value with `null`.

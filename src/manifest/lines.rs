@@ -29,7 +29,19 @@ impl Lines {
     /// Follows the path `keys` as far as it exists, and returns the line of the last field reached.
     pub(super) fn of(&self, keys: &[&str]) -> usize {
         let Some((key, rest)) = keys.split_first() else { return self.line };
-        self.children.iter().find(|child| *child.key == **key).map_or(self.line, |child| child.of(rest))
+        self.child(key).map_or(self.line, |child| child.of(rest))
+    }
+
+    /// The children of a list are in the order of their indexes, and those of a mapping are sorted by key.
+    fn child(&self, key: &str) -> Option<&Self> {
+        if let Ok(index) = key.parse::<usize>()
+            && let Some(item) = self.children.get(index)
+            && *item.key == *key
+        {
+            return Some(item);
+        }
+        let index = self.children.binary_search_by(|child| (*child.key).cmp(key)).ok()?;
+        self.children.get(index)
     }
 
     /// The paths of the duplicate fields in `value`, each starting with `.` or `[`.

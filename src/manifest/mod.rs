@@ -12,6 +12,7 @@
 
 mod cronjob;
 mod files;
+mod limits;
 mod lines;
 mod object;
 mod problem;

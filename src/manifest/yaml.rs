@@ -11,20 +11,13 @@ use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, ScanError, StrInput};
 
+use super::limits::{self, Excess, Limit, charge_copy, check_depth};
 use super::lines::Lines;
 use super::repair::repair;
 use super::{Keep, ManifestProblem, ManifestProblemKind, ManifestSource, relevance, scalar, template};
 
-/// The maximum depth of nesting, also through aliases. It protects the stack: values are cloned and dropped
-/// recursively.
-const MAX_DEPTH: usize = 128;
-/// How many bytes the anchors and aliases of a file may copy, in addition to one node for each byte of the file. This
-/// stops a small file from expanding exponentially.
-const COPY_BYTES: usize = 16 << 20;
 /// How many bytes of a file may be parsed again after repairs, in addition to twice its size.
 const REPAIR_BYTES: usize = 16 << 20;
-/// What one copied node is charged against the copy budget, in addition to its text.
-const NODE_BYTES: usize = 32;
 
 /// A document that is not empty.
 #[derive(Debug, Default)]
@@ -54,7 +47,7 @@ impl SyntaxError {
 /// The documents of `text`, one at a time. Each is parsed separately, so an error affects only its own.
 pub(super) fn documents(text: &str, keep: Keep) -> impl Iterator<Item = Result<Document, SyntaxError>> {
     let text = text.trim_start_matches('\u{feff}');
-    let mut copy_budget = text.len().saturating_mul(NODE_BYTES).saturating_add(COPY_BYTES);
+    let mut copy_budget = limits::copy_budget(text.len());
     let mut repair_budget = text.len().saturating_mul(2).saturating_add(REPAIR_BYTES);
     let mut lines_before = 0;
     split_json(text).unwrap_or_else(|| split_yaml(text)).into_iter().flat_map(move |mut part| {
@@ -84,6 +77,7 @@ fn parse(
     let mut builder = Builder {
         events: Parser::new_from_str_with_options(part, options),
         error: None,
+        excess: None,
         keep,
         lines_before,
         line: lines_before + 1,
@@ -97,6 +91,11 @@ fn parse(
             Ok(document) if document.value.is_null() => {}
             Ok(document) => documents.push(Ok(document)),
             Err(message) => {
+                if let Some(excess) = builder.excess.take() {
+                    let (message, fix) = (excess.to_string(), excess.limit.fix());
+                    documents.push(Err(SyntaxError { line: builder.line, message, fix, is_template: false }));
+                    break;
+                }
                 // The parser notices some mistakes a line or two late.
                 let index = builder.line.saturating_sub(lines_before + 1);
                 let nearby = (index.saturating_sub(2)..=index).rev().filter_map(|index| part.lines().nth(index));
@@ -175,6 +174,8 @@ pub(crate) fn fix_of_non_breaking_space(line: &str) -> Option<&'static str> {
 struct Builder<'a> {
     events: Parser<'a, StrInput<'a>>,
     error: Option<ScanError>,
+    /// Set if the error is that a limit is exceeded.
+    excess: Option<Excess>,
     keep: Keep,
     lines_before: usize,
     /// The line of the latest event in the file.
@@ -213,9 +214,14 @@ impl<'a> Builder<'a> {
         }
     }
 
+    fn exceed(&mut self, limit: Limit) -> String {
+        self.excess = Some(Excess::new(limit));
+        limit.to_string()
+    }
+
     /// The node that starts with `event`.
     fn node(&mut self, event: Event<'a>, depth: usize) -> Result<(Value, Lines), String> {
-        check_depth(depth)?;
+        check_depth(depth).map_err(|limit| self.exceed(limit))?;
         let (anchor, mut lines) = (event.anchor_id(), Lines::at(self.line));
         let value = match event {
             Event::Scalar(text, style, _, tag) => scalar::resolve(&text, style, tag.as_deref())?,
@@ -223,14 +229,16 @@ impl<'a> Builder<'a> {
             Event::MappingStart(..) => self.mapping(depth, &mut lines)?,
             Event::Alias(id) => {
                 let (value, anchored) = self.anchors.get(&id).ok_or("an anchor contains an alias of itself")?;
-                charge_copy(value, depth, self.copy_budget)?;
+                if let Err(limit) = charge_copy(value, depth, self.copy_budget) {
+                    return Err(self.exceed(limit));
+                }
                 lines.children.clone_from(&anchored.children);
                 value.clone()
             }
             _ => return Err("expected a value".to_owned()),
         };
         if let Some(id) = anchor {
-            charge_copy(&value, depth, self.copy_budget)?;
+            charge_copy(&value, depth, self.copy_budget).map_err(|limit| self.exceed(limit))?;
             self.anchors.insert(id, (value.clone(), lines.clone()));
         }
         Ok((value, lines))
@@ -249,7 +257,9 @@ impl<'a> Builder<'a> {
             if matches!(event, Event::SequenceEnd) {
                 return Ok(items.into());
             }
-            let (mut item, mut item_lines) = self.node(event, depth + 1)?;
+            let (mut item, mut item_lines) = self.node(event, depth + 1).inspect_err(|_| {
+                self.excess.iter_mut().for_each(|excess| excess.in_item(items.len()));
+            })?;
             abridge(&mut item, &mut item_lines);
             lines.children.push(Lines { key: items.len().to_string().into(), ..item_lines });
             items.push(item);
@@ -273,12 +283,14 @@ impl<'a> Builder<'a> {
             };
             let event = self.event()?;
             let is_list = depth == 0 && key == "items" && matches!(event, Event::SequenceStart(..));
-            let (value, value_lines) = if is_list && self.keep == Keep::CronJobs && event.anchor_id().is_none() {
+            let node = if is_list && self.keep == Keep::CronJobs && event.anchor_id().is_none() {
                 let mut lines = Lines::at(self.line);
-                (self.sequence(1, &mut lines, relevance::abridge)?, lines)
+                self.sequence(1, &mut lines, relevance::abridge).map(|items| (items, lines))
             } else {
-                self.node(event, depth + 1)?
+                self.node(event, depth + 1)
             };
+            let (value, value_lines) =
+                node.inspect_err(|_| self.excess.iter_mut().for_each(|excess| excess.in_field(&key, &fields)))?;
             // Unlike the YAML specification, kubectl lets a merge override the keys above it.
             let entries = if is_merge {
                 merge(value, value_lines)?
@@ -311,22 +323,4 @@ fn merge(value: Value, lines: Lines) -> Result<Vec<(Value, Lines)>, String> {
         fields.extend(lines.children.into_iter().filter_map(|entry| Some((source.remove(&*entry.key)?, entry))));
     }
     Ok(fields)
-}
-
-fn check_depth(depth: usize) -> Result<(), String> {
-    if depth > MAX_DEPTH { Err(format!("more than {MAX_DEPTH} levels of nesting")) } else { Ok(()) }
-}
-
-/// Deducts the size of `value`, which is about to be copied to `depth`, from `budget`.
-fn charge_copy(value: &Value, depth: usize, budget: &mut usize) -> Result<(), String> {
-    check_depth(depth)?;
-    let text_bytes = match value {
-        Value::String(text) => text.len(),
-        Value::Object(fields) => fields.keys().map(|key| NODE_BYTES + key.len()).sum(),
-        _ => 0,
-    };
-    *budget = budget.checked_sub(NODE_BYTES + text_bytes).ok_or("aliases expand to too much data")?;
-    let mut children =
-        value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(Map::values));
-    children.try_for_each(|child| charge_copy(child, depth + 1, budget))
 }

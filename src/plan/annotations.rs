@@ -22,7 +22,7 @@ pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
 pub(crate) const NEEDS_ADOPTION: &str = "the annotation takes effect only if the CronJob is adopted";
 /// The annotations with [`PREFIX`] that this program writes for itself. They are not part of the policy.
 const INTERNAL_ANNOTATIONS: [&str; 2] = [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION];
-pub(crate) const MAX_VALUE_BYTES: usize = 4096;
+pub(super) const MAX_VALUE_BYTES: usize = 4096;
 /// How many `run.ID` annotations a CronJob can have at once.
 pub(crate) const MAX_REQUESTS: usize = 10;
 const MAX_WARNINGS: usize = 100;

@@ -5,6 +5,7 @@ mod command;
 mod coordination;
 mod crowding;
 mod files;
+mod limits;
 mod pods;
 mod rules;
 
