@@ -1,6 +1,8 @@
 //! `logs` and `trigger --wait`, while the test plays the kubelet and the Job controller.
 
 mod listed;
+mod pools;
+mod resume;
 
 use std::io::{BufRead, BufReader, Lines, Read, Write};
 use std::process::{ChildStderr, ChildStdout, Command, Stdio};
