@@ -52,3 +52,15 @@ test("a page reports that the command has stopped, and continues after a restart
   await page.getByText("Connected", { exact: true }).waitFor();
   assert.ok(await page.locator("#stopped").isHidden());
 });
+
+test("unhealthy rows are in view without scrolling, on a laptop and on a phone", async (t) => {
+  const page = await open(t, (await serve(t)).url, { viewport: { width: 1280, height: 800 } });
+  await page.locator("table").waitFor();
+  const rowsInView = () =>
+    page
+      .locator("tbody tr")
+      .evaluateAll((rows) => rows.filter((row) => row.getBoundingClientRect().bottom <= innerHeight).length);
+  assert.ok((await rowsInView()) >= 8);
+  await page.setViewportSize({ width: 360, height: 720 });
+  assert.ok((await rowsInView()) >= 1);
+});
