@@ -23,6 +23,7 @@ mod job;
 mod logs;
 mod overview;
 mod routes;
+mod search;
 mod tasks;
 mod token;
 mod trend;

@@ -108,7 +108,7 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
     // so that it keeps showing the other choices.
     let as_of = AsOf { now: frame.times.now, local };
     let mut rows: Vec<_> = {
-        let is_found = filter.matcher();
+        let is_found = filter.matcher(has_token);
         all.iter().filter(|row| is_found(&row.summary)).collect()
     };
     let has_health = |row: &Row| filter.health.is_none_or(|health| health.matches(row.summary.health));

@@ -131,3 +131,14 @@ async fn an_invalid_parameter_is_named() {
         served.get(&format!("/cronjobs/batch/shop/archive?at={time}"), 200).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_search_finds_a_zone_and_tells_schedules_apart() {
+    let cluster = Cluster::start().await;
+    for (name, schedule) in [("at-0200", "0 2 * * *"), ("at-0002", "2 0 * * *"), ("at-0230", "30 2 * * *")] {
+        cluster.add("bulk", name, json!({"spec": {"schedule": schedule}})).await;
+    }
+    let served = cluster.dashboard(&["-A"]).synced().await;
+    assert_eq!(served.names("/?q=bulk+0+2+*+*+*").await, ["at-0200"]);
+    assert_eq!(served.names("/?q=kolkata").await, ["archive"]);
+}

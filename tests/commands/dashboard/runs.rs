@@ -1,11 +1,12 @@
 //! Causes, attempts, events and logs.
 
+use cronjob_controller::model::job_name;
 use cronjob_controller::sandbox::faults::Fault;
 use cronjob_controller::sandbox::resources;
 use serde_json::json;
 
 use crate::dashboard::cluster::{Cluster, job_spec};
-use crate::dashboard::pods::{LAST_WORDS, running, status, waiting};
+use crate::dashboard::pods::{LAST_WORDS, ended, running, status, waiting};
 use crate::dashboard::served::{assert_shows, between};
 
 const EXPORT: &str = "/cronjobs/batch/shop/export";
@@ -107,4 +108,17 @@ async fn an_observed_cronjob_is_marked() {
     for (path, count) in [("/", 1), ("/?q=watched", 1), ("/?q=backup", 0), ("/cronjobs/batch/shop/watched", 1)] {
         assert_eq!(served.get(path, 200).await.matches(">observed</span>").count(), count, "{path}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_search_finds_an_error_line_only_with_the_token() {
+    let cluster = Cluster::start().await;
+    let job =
+        cluster.sandbox.get(resources::find("batch", "v1", "jobs").unwrap(), "shop", &job_name("backup", cluster.due));
+    cluster.put_pod(&job.unwrap(), "backup-a", status("Failed", ended(0, "Completed"), ended(1, "Error"))).await;
+    cluster.sandbox.set_log("shop", "backup-a", "work", "error: the ledger is locked\n");
+    let served = cluster.dashboard(&["-A"]).synced().await;
+    served.until_as("/", "the ledger is locked").await;
+    assert_shows(&served.get_as("/?q=Ledger+locked", &served.token, 200).await, &["<b>backup</b>"]);
+    assert_shows(&served.get("/?q=Ledger+locked", 200).await, &["No CronJob matches"]);
 }

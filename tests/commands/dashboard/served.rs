@@ -74,6 +74,18 @@ impl Served {
         panic!("{path} never had {code} and {text:?}: {:?}", self.request(path).await);
     }
 
+    /// Waits until the page has `text` for a request with the token.
+    pub(crate) async fn until_as(&self, path: &str, text: &str) -> String {
+        for _attempt in 0..900 {
+            let page = self.get_as(path, &self.token, 200).await;
+            if page.contains(text) {
+                return page;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        panic!("{path} never had {text:?}");
+    }
+
     /// The names in the table.
     pub(crate) async fn names(&self, path: &str) -> Vec<String> {
         between(&self.get(path, 200).await, "/</span><b>", "</b>")

@@ -64,3 +64,15 @@ test("a deleted Job leaves its output as text, its links and its days", async (t
   await page.getByRole("img", { name: "0 succeeded, 0 failed, 3 missed" }).waitFor();
   await inspect(page, "kept");
 });
+
+test("the search finds the zone and the error line of a row", async (t) => {
+  const page = await open(t, (await serve(t, { kubeconfig: setup.failures })).urlWithToken);
+  await page.getByText("password authentication failed").waitFor();
+  for (const [words, name] of [
+    ["Kolkata", "shop/archive"],
+    ["password authentication", "shop/invoices"],
+  ]) {
+    await page.getByRole("searchbox").fill(words);
+    await page.locator("tbody tr:only-child", { hasText: name }).waitFor();
+  }
+});
