@@ -13,6 +13,7 @@ use http::StatusCode;
 use super::app::App;
 use super::coordination::{Coordination, namespace_snapshot};
 use super::days::DayChart;
+use super::filter::Filter;
 use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::job::JobPanel;
@@ -35,6 +36,8 @@ pub(super) struct RunSelection {
 struct Detail<'a> {
     frame: Frame,
     path: String,
+    /// The filter of the overview that the user came from.
+    filter: Filter,
     /// Formats the commands that the page suggests.
     invocation: &'a Invocation,
     /// Whether the request has the token, without which container logs and output are hidden.
@@ -51,6 +54,8 @@ struct Detail<'a> {
     explanation: &'a Explanation,
     /// The scheduled time that the URL selects.
     at: Option<WallTime>,
+    /// The Job that the URL selects, if no run has it.
+    unknown_job: Option<&'a str>,
     /// Whether Pods and Events are still being read.
     awaits_evidence: bool,
     runs: &'a [Run],
@@ -65,6 +70,7 @@ pub(super) async fn page(
     group: &str,
     key: &ObjectKey,
     selection: RunSelection,
+    filter: Filter,
     has_token: bool,
 ) -> Response {
     let mut views = app.cache.views(&app.options);
@@ -74,7 +80,7 @@ pub(super) async fn page(
         .iter()
         .find_map(|view| view.find(key).map(|snapshot| (view.as_of(&snapshot), snapshot.among(&neighbours))));
     let zone = found.as_ref().map_or(app.options.local, |(as_of, snapshot)| snapshot.zone(*as_of));
-    let frame = Frame::new(&app.options, &views, zone);
+    let frame = Frame { home: filter.append_to("/"), ..Frame::new(&app.options, &views, zone) };
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
@@ -88,6 +94,7 @@ pub(super) async fn page(
     let (runs, invocation) = (snapshot.runs(as_of, &evidence), &app.options.client.invocation);
     let selected_job = selection.job.as_deref();
     let selected_run = selected_job.and_then(|name| runs.iter().find(|run| run.job.as_deref() == Some(name)));
+    let unknown_job = selected_job.filter(|_| selected_run.is_none());
     let at = selected_run.map(|run| run.scheduled_time).or(selection.at);
     // The link to a scheduled run has only its time, which later backfills share.
     let selects_scheduled_run = selected_job.is_none() || selected_run.is_some_and(|run| run.request.is_none());
@@ -123,6 +130,7 @@ pub(super) async fn page(
     let page = Detail {
         frame,
         path: cronjob_path(group, &explanation.cron_job),
+        filter,
         invocation,
         has_token,
         figures,
@@ -134,6 +142,7 @@ pub(super) async fn page(
         summary: &explanation.cron_job,
         explanation: &explanation,
         at,
+        unknown_job,
         awaits_evidence: awaits_evidence || (job.is_some() && job_evidence.is_none()),
         runs,
         omitted_runs: omitted.len(),
@@ -161,6 +170,12 @@ fn facts(snapshot: &CronJobSnapshot, summary: &CronJobSummary) -> Vec<(&'static 
 }
 
 impl Detail<'_> {
+    /// The URL of the overview of this CronJob's namespace.
+    fn namespace_link(&self) -> String {
+        let namespace = self.summary.namespace.to_string();
+        Filter { namespace, zone: self.filter.zone, ..Filter::default() }.append_to("/")
+    }
+
     /// The width of a run's bar, relative to the longest run.
     fn width(&self, run: &Run) -> String {
         let longest = self.runs.iter().filter_map(|run| run.duration_seconds).fold(1, u32::max);

@@ -24,6 +24,8 @@ pub(super) struct Frame {
     pub(super) times: Times,
     pub(super) status: CacheStatus,
     pub(super) notices: Vec<Notice>,
+    /// The URL of the link "All CronJobs".
+    pub(super) home: String,
 }
 
 /// The combined state of all watches.
@@ -72,6 +74,7 @@ impl Frame {
             times,
             status: CacheStatus::of(views),
             notices,
+            home: "/".to_owned(),
         }
     }
 

@@ -20,7 +20,7 @@ use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
 use crate::query::{
-    AsOf, CauseGroup, CronJobSnapshot, CronJobSummary, Evidence, PastDays, group_by_cause, starts_per_minute, text,
+    AsOf, CauseGroup, CronJobSnapshot, CronJobSummary, Evidence, PastDays, Run, group_by_cause, starts_per_minute, text,
 };
 use crate::schedule::Zone;
 
@@ -221,6 +221,10 @@ impl Overview<'_> {
     /// The URL that filters by the minute `at`, or that clears this filter if the minute is selected already.
     fn minute_link(&self, at: &WallTime) -> String {
         self.filter.link(|next| next.minute = (!self.is_minute(at)).then_some(*at))
+    }
+
+    fn run_link(&self, path: &str, run: &Run) -> String {
+        self.filter.append_to(format!("{path}{}", run.link()))
     }
 
     fn clear_link(&self) -> String {

@@ -69,19 +69,14 @@ async fn cronjob(
     headers: HeaderMap,
 ) -> Response {
     let [at, job] = ["at", "job"].map(|name| parameter(query.as_deref(), name));
-    match at.map(|value| parse_time("at", &value)).transpose() {
-        Ok(at) => {
-            detail::page(
-                &app,
-                &group,
-                &ObjectKey::new(namespace, name),
-                RunSelection { at, job },
-                app.token.is_in(&headers),
-            )
-            .await
-        }
-        Err(error) => bad_request(&app, &error),
-    }
+    let at = match at.map(|value| parse_time("at", &value)).transpose() {
+        Ok(at) => at,
+        Err(error) => return bad_request(&app, &error),
+    };
+    // The filter serves only the links, so an invalid one does not keep the page from being shown.
+    let filter = Filter::parse(query.as_deref()).unwrap_or_default();
+    let key = ObjectKey::new(namespace, name);
+    detail::page(&app, &group, &key, RunSelection { at, job }, filter, app.token.is_in(&headers)).await
 }
 
 /// Serves the end of a container's log. It requires the token.

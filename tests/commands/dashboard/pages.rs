@@ -1,6 +1,7 @@
 //! The content of the pages.
 
 use chrono::TimeDelta;
+use cronjob_controller::model::job_name;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -141,4 +142,27 @@ async fn the_search_finds_a_zone_and_tells_schedules_apart() {
     let served = cluster.dashboard(&["-A"]).synced().await;
     assert_eq!(served.names("/?q=bulk+0+2+*+*+*").await, ["at-0200"]);
     assert_eq!(served.names("/?q=kolkata").await, ["archive"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_job_is_named() {
+    let cluster = Cluster::start().await;
+    let served = cluster.dashboard(&["-A"]).synced().await;
+    let path = "/cronjobs/batch/shop/backup";
+    assert_shows(&served.get(&format!("{path}?job=backup-1"), 200).await, &["No run with the Job backup-1 is known"]);
+    let known = job_name("backup", cluster.due);
+    assert!(!served.get(&format!("{path}?job={known}"), 200).await.contains("No run with the Job"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_way_back_to_the_overview_keeps_its_filters_and_its_zone() {
+    let cluster = Cluster::start().await;
+    let served = cluster.dashboard(&["-A"]).synced().await;
+    let query = "q=disk&namespace=shop&tz=Asia%2FTokyo&health=failing&sort=-name";
+    let home = format!("href=\"/?{}\">All CronJobs", query.replace('&', "&#38;"));
+    let last_link = |page: &str| between(page, "data-row href=\"", "\"").pop().unwrap().replace("&#38;", "&");
+    let page = served.get(&last_link(&served.get(&format!("/?{query}"), 200).await), 200).await;
+    assert_shows(&page, &[&home]);
+    assert_shows(&served.get(&format!("/cronjobs/batch/shop/backup{}", last_link(&page)), 200).await, &[&home]);
+    assert_shows(&served.get(&format!("/cronjobs/batch/shop/gone?{query}"), 404).await, &[&home]);
 }

@@ -26,9 +26,20 @@ test("the keyboard leads from a search to a CronJob and back", async (t) => {
   await page.getByText("1–4 of 4").waitFor();
   assert.equal(page.url(), `${url}?q=shop%2F&sort=name`);
   for (const key of ["ArrowDown", "j", "j", "k", "Enter"]) await page.keyboard.press(key);
-  await page.waitForURL("**/shop/backup");
+  await page.waitForURL(/shop\/backup/);
   await page.goBack();
   assert.equal(await page.getByRole("searchbox").inputValue(), "shop/");
+});
+
+test("All CronJobs leads back to the same filters and zone", async (t) => {
+  const overview = `${(await serve(t)).url}?namespace=shop&tz=Asia%2FTokyo&health=unhealthy`;
+  const page = await open(t, overview);
+  await page.getByRole("link", { name: "shop/backup" }).click();
+  await page.locator("#runs [data-row]").last().click();
+  await page.getByRole("link", { name: "Explain the newest run" }).click();
+  await page.getByRole("link", { name: "All CronJobs" }).click();
+  await page.getByRole("searchbox").waitFor();
+  assert.equal(page.url(), overview);
 });
 
 test("an update that moves a row keeps its focus and its selection", async (t) => {

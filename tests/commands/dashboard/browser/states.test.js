@@ -8,6 +8,7 @@ for (const [name, path, text] of [
   ["failing", "cronjobs/batch/shop/backup", "The disk is full"],
   ["overdue", "cronjobs/batch/shop/report", "inferred"],
   ["invalid", "cronjobs/batch/ml/markup", '<img src=x onerror="alert(1)">\\u202e'],
+  ["unknown-job", "cronjobs/batch/shop/backup?job=backup-1", "No run with the Job backup-1"],
   ["not-found", "cronjobs/batch/shop/gone", "CronJob not found"],
 ]) {
   test(`the page "${name}" is accessible`, async (t) => {
