@@ -1,7 +1,7 @@
 // The dashboard's main script. It fetches the open page again every few seconds and updates it in place, searches while
 // the user types, and adds keyboard shortcuts. The pages also work without it.
 
-import { updateLog } from "./logs.js";
+import { isLogHeldBack, updateLog } from "./logs.js";
 import { patch } from "./patch.js";
 import { authorization, takeToken } from "./token.js";
 
@@ -14,6 +14,10 @@ const IDLE_FACTOR = 5;
 let timer = 0;
 let request = new AbortController();
 let isPaused = false;
+/** Whether the last update has left selected text as it was. */
+let isTextHeldBack = false;
+/** The status of the last update. */
+let reported = statusOf(document);
 
 /**
  * @param {string} id The id of an element that every page has.
@@ -44,14 +48,16 @@ async function update() {
   if (signal.aborted) return;
   if (page) {
     document.title = page.title;
-    patch(document.body, page.body);
-    updateLog();
+    reported = statusOf(page);
+    isTextHeldBack = patch(document.body, page.body);
+    updateLog().then(showStatus);
   } else {
     element("stopped").hidden = false;
-    showStatus("Stopped", "bad");
+    reported = { label: "Stopped", className: "state bad" };
   }
-  if (isPaused) showStatus("Not updating", "idle");
-  else if (!document.hidden) schedule(Math.max(INTERVAL_MS, page ? IDLE_FACTOR * (performance.now() - started) : 0));
+  showStatus();
+  if (isPaused || document.hidden) return;
+  schedule(Math.max(INTERVAL_MS, page ? IDLE_FACTOR * (performance.now() - started) : 0));
 }
 
 /**
@@ -72,12 +78,27 @@ async function load(signal) {
 }
 
 /**
- * @param {string} label
- * @param {string} tone
+ * @param {Document} page
+ * @returns {{ label: string, className: string }}
  */
-function showStatus(label, tone) {
-  element("status").textContent = label;
-  element("status").className = `state ${tone}`;
+function statusOf(page) {
+  const status = /** @type {HTMLElement} */ (page.getElementById("status"));
+  return { label: status.textContent ?? "", className: status.className };
+}
+
+/** Shows the reported status, but never "Connected" while anything on the page is held back. */
+function showStatus() {
+  let { label, className } = reported;
+  if (isPaused) {
+    label = "Not updating";
+    className = "state idle";
+  } else if (isTextHeldBack || isLogHeldBack()) {
+    label = label === "Connected" ? "Not updating selected text" : `${label}, not updating selected text`;
+    className = className.replace("good", "warn");
+  }
+  const status = element("status");
+  if (status.textContent !== label) status.textContent = label;
+  status.className = className;
 }
 
 /** @param {Event} event */
@@ -117,7 +138,7 @@ function onPause() {
   element("pause").textContent = isPaused ? "Resume updates" : "Pause updates";
   if (isPaused) {
     cancel();
-    showStatus("Not updating", "idle");
+    showStatus();
   } else {
     schedule(0);
   }

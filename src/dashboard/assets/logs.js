@@ -5,10 +5,15 @@ import { authorization } from "./token.js";
 
 /** The id of the option that the user has chosen. While it is empty, the page's default applies. */
 let chosen = "";
-/** @type {{ view: Element, url: string, isFinal: boolean } | undefined} */
+/** @type {{ view: Element, url: string, isFinal: boolean, isHeldBack: boolean } | undefined} */
 let shown;
 /** @type {AbortController | undefined} */
 let request;
+
+/** @returns {boolean} Whether the log has changed, but is left as it was because text in it is selected. */
+export function isLogHeldBack() {
+  return Boolean(shown?.isHeldBack && shown.view.isConnected);
+}
 
 /** @returns {Promise<void>} */
 export async function updateLog() {
@@ -24,7 +29,7 @@ export async function updateLog() {
   request?.abort();
   request = new AbortController();
   const { signal } = request;
-  const current = { view, url: option.value, isFinal: false };
+  const current = { view, url: option.value, isFinal: false, isHeldBack: isSame && isLogHeldBack() };
   const hasEnded = option.dataset.running === "false";
   shown = current;
   try {
@@ -32,6 +37,7 @@ export async function updateLog() {
     const text = await response.text();
     const hasSelection = isSame && getSelection()?.isCollapsed === false && getSelection()?.containsNode(view, true);
     if (!hasSelection) show(view, response.ok ? text : "", response.ok ? "The log is empty." : text);
+    current.isHeldBack = Boolean(hasSelection && text && view.textContent !== text);
     current.isFinal = response.ok && hasEnded && !hasSelection;
   } catch {
     // The next update tries again, and shows a notice if the dashboard has stopped.

@@ -5,16 +5,22 @@
  * @type {Range | undefined}
  */
 let selected;
+/** Whether the current update has left selected text as it was. */
+let hasHeldBack = false;
 
 /**
- * Makes `node` equal to `wanted`, whose children it may move. Elements with `data-keep` are left alone.
+ * Makes `node` equal to `wanted`, whose children it may move. Elements with `data-keep` are left alone, and so is
+ * selected text.
  * @param {Node} node
  * @param {Node} wanted
+ * @returns {boolean} Whether a change to selected text was held back.
  */
 export function patch(node, wanted) {
   const selection = getSelection();
   selected = selection && !selection.isCollapsed ? selection.getRangeAt(0) : undefined;
+  hasHeldBack = false;
   patchNode(node, wanted);
+  return hasHeldBack;
 }
 
 /**
@@ -33,7 +39,9 @@ function patchNode(node, wanted) {
       if (node.getAttribute(name) !== value) node.setAttribute(name, value);
     }
     patchChildren(node, wanted);
-  } else if (!isSelected(node)) {
+  } else if (isSelected(node)) {
+    hasHeldBack = true;
+  } else {
     node.nodeValue = wanted.nodeValue;
   }
 }

@@ -77,6 +77,20 @@ export async function open(t, url, options = {}) {
 }
 
 /**
+ * Makes the page at `url` load its log with every update, as it does while the container runs.
+ * @param {Page} page
+ * @param {string} url
+ * @returns {Promise<void>}
+ */
+export async function showContainersAsRunning(page, url) {
+  await page.route(url, async (route) => {
+    const response = await route.fetch();
+    const body = (await response.text()).replaceAll('data-running="false"', 'data-running="true"');
+    await route.fulfill({ response, body });
+  });
+}
+
+/**
  * Checks accessibility and width in both themes and on a phone. DASHBOARD_SCREENSHOTS names a folder for pictures.
  * @param {Page} page
  * @param {string} name

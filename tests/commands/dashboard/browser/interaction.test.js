@@ -54,6 +54,21 @@ test("an update that moves a row keeps its focus and its selection", async (t) =
   assert.equal(await page.locator("[data-row]").count(), 50);
 });
 
+test("the page says that it is not updating while selected text is held back", async (t) => {
+  const page = await open(t, `${(await serve(t)).url}?q=batch-41`);
+  await page.locator(".badge").selectText();
+  await suspend("batch-41");
+  await page.locator(".badge.idle").waitFor();
+  assert.equal(await page.locator(".badge").innerText(), "Healthy");
+  assert.equal(await page.locator("#status").innerText(), "Not updating selected text");
+  await page.evaluate(() => getSelection()?.selectAllChildren(document.body));
+  await page.waitForResponse(/batch-41/);
+  assert.equal(await page.locator("#status").innerText(), "Not updating selected text");
+  await page.evaluate(() => getSelection()?.removeAllRanges());
+  await page.locator(".badge", { hasText: "Suspended" }).waitFor();
+  assert.equal(await page.locator("#status").innerText(), "Connected");
+});
+
 test("an update above the viewport does not move what is in it", async (t) => {
   const page = await open(t, `${(await serve(t)).url}?namespace=bulk`);
   const row = page.getByRole("row", { name: "batch-25" });

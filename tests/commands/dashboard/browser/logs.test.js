@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inspect, open, serve, setup } from "./harness.js";
+import { inspect, open, serve, setup, showContainersAsRunning } from "./harness.js";
 
 const EXPORT = "cronjobs/batch/shop/export";
 
@@ -75,4 +75,34 @@ test("the search finds the zone and the error line of a row", async (t) => {
     await page.getByRole("searchbox").fill(words);
     await page.locator("tbody tr:only-child", { hasText: name }).waitFor();
   }
+});
+
+test("the page says that it is not updating a clicked command", async (t) => {
+  const page = await open(t, (await serve(t, { kubeconfig: setup.failures })).url + EXPORT);
+  await page.locator(".command").click();
+  await page.route(page.url(), async (route) => {
+    const response = await route.fetch();
+    await route.fulfill({ response, body: (await response.text()).replaceAll(/export-\d+/g, "export-next") });
+  });
+  await page.locator("#job-title", { hasText: "export-next" }).waitFor();
+  assert.equal(await page.locator("#status").innerText(), "Not updating selected text");
+  await page.locator("#job-title").click();
+  await page.locator(".command", { hasText: "export-next" }).waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+test("the page says that it is not updating a selected log", async (t) => {
+  const { url, urlWithToken } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, "about:blank");
+  let body = "first line";
+  await page.route(/\/logs\?/, (route) => route.fulfill({ body }));
+  await showContainersAsRunning(page, url + EXPORT);
+  await page.goto(urlWithToken.replace(url, url + EXPORT));
+  await page.getByText("first line").selectText();
+  body = "second line";
+  await page.getByText("Not updating selected text").waitFor();
+  await page.evaluate(() => getSelection()?.removeAllRanges());
+  await page.getByText("second line").waitFor();
+  await page.getByText("Connected", { exact: true }).waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
 });
