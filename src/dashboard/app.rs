@@ -2,6 +2,7 @@
 
 use super::DashboardOptions;
 use super::cache::Cache;
+use super::contact::Contact;
 use super::evidence::EvidenceCache;
 use super::tasks::Tasks;
 use super::token::Token;
@@ -10,6 +11,7 @@ use crate::model::Flavor;
 pub(super) struct App {
     pub(super) options: DashboardOptions,
     pub(super) token: Token,
+    pub(super) contact: Contact,
     /// The watched CronJobs, Jobs and calendars.
     pub(super) cache: Cache,
     /// Pods and Events, which are read on demand.
@@ -18,6 +20,8 @@ pub(super) struct App {
 
 impl App {
     pub(super) fn start(options: DashboardOptions, token: Token, flavors: &[Flavor], tasks: &Tasks) -> Self {
-        Self { cache: Cache::start(&options, flavors, tasks), evidence: EvidenceCache::new(tasks), options, token }
+        let contact = Contact::new(options.clock.clone(), options.skew);
+        let cache = Cache::start(&options, &contact, flavors, tasks);
+        Self { cache, contact, evidence: EvidenceCache::new(tasks), options, token }
     }
 }

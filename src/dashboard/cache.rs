@@ -8,6 +8,7 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use super::DashboardOptions;
+use super::contact::Contact;
 use super::feed::{Feed, FeedState};
 use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
@@ -20,11 +21,11 @@ use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Links, read_settings};
 use crate::util::lock::Mutex;
 use crate::util::percent;
 
-const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);
 const LINKS_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) struct Cache {
+    contact: Contact,
     partitions: Vec<Partition>,
     /// The state of the controller's Lease, or `None` while it cannot be read.
     leader: Mutex<Option<Leader>>,
@@ -62,7 +63,7 @@ pub(super) struct PartitionView<'a> {
 }
 
 impl Cache {
-    pub(super) fn start(options: &DashboardOptions, flavors: &[Flavor], tasks: &Tasks) -> Self {
+    pub(super) fn start(options: &DashboardOptions, contact: &Contact, flavors: &[Flavor], tasks: &Tasks) -> Self {
         let selector = options
             .selector
             .as_ref()
@@ -72,20 +73,23 @@ impl Cache {
         for namespace in options.scope.namespaces.iter().map(Option::as_deref) {
             let scope = namespace.map(|name| format!("/namespaces/{}", percent::encode(name))).unwrap_or_default();
             let path = format!("/api/v1{scope}/configmaps?labelSelector={CALENDAR_LABEL}%3Dtrue");
-            let calendars = Arc::new(Feed::start(options, tasks, &path, decode_calendar));
+            let calendars = Arc::new(Feed::start(options, contact, tasks, &path, decode_calendar));
             for &flavor in flavors {
                 let cronjobs = wire(flavor).cronjobs_path(namespace) + &selector;
                 let jobs = wire(flavor).jobs_path(namespace);
                 partitions.push(Partition {
                     flavor,
                     namespace: namespace.map(str::to_owned),
-                    cronjobs: Feed::start(options, tasks, &cronjobs, move |text| CronJobRecord::decode(flavor, text)),
-                    jobs: Feed::start(options, tasks, &jobs, move |text| JobObject::decode(flavor, text)),
+                    cronjobs: Feed::start(options, contact, tasks, &cronjobs, move |text| {
+                        CronJobRecord::decode(flavor, text)
+                    }),
+                    jobs: Feed::start(options, contact, tasks, &jobs, move |text| JobObject::decode(flavor, text)),
                     calendars: calendars.clone(),
                 });
             }
         }
         Self {
+            contact: contact.clone(),
             partitions,
             leader: Mutex::default(),
             links: Mutex::new(Ok(Links::default())),
@@ -93,20 +97,12 @@ impl Cache {
         }
     }
 
-    /// Keeps checking that the API server responds; a 4xx status counts as a response. The watches cannot show that,
-    /// because after a loss of the network they look open for much longer.
-    pub(super) async fn probe(&self, options: &DashboardOptions) {
-        loop {
-            let response = options.client.get("/version").await;
-            if response.err().is_none_or(|failure| matches!(failure.code, 400..500)) {
-                let now = options.now();
-                for partition in &self.partitions {
-                    partition.cronjobs.on_contact(now);
-                    partition.jobs.on_contact(now);
-                    partition.calendars.on_contact(now);
-                }
-            }
-            tokio::time::sleep(PROBE_INTERVAL).await;
+    /// Records that the API server has just responded to a probe.
+    pub(super) fn on_contact(&self) {
+        for partition in &self.partitions {
+            partition.cronjobs.on_contact();
+            partition.jobs.on_contact();
+            partition.calendars.on_contact();
         }
     }
 
@@ -114,7 +110,7 @@ impl Cache {
     pub(super) async fn poll_leader(&self, options: &DashboardOptions) {
         let DashboardOptions { client, scope, lease, .. } = options;
         loop {
-            let leader = find_leader(client, scope, lease.as_ref(), options.now()).await;
+            let leader = find_leader(client, scope, lease.as_ref(), self.contact.now()).await;
             *self.leader() = leader.ok();
             tokio::time::sleep(LEASE_INTERVAL).await;
         }
@@ -126,7 +122,7 @@ impl Cache {
         loop {
             match read_settings(&options.client, options.lease.as_ref()).await {
                 Ok(settings) => {
-                    let unread = settings.unread_patterns(&options.client, &options.scope, options.now()).await;
+                    let unread = settings.unread_patterns(&options.client, &options.scope, self.contact.now()).await;
                     let mistake = settings.mistake();
                     *self.patterns() = Patterns { mask: Some(settings.mask), warning: unread.or(mistake.clone()) };
                     *self.links() = mistake.map_or(Ok(settings.links), Err);
@@ -154,9 +150,9 @@ impl Cache {
 
     pub(super) fn views<'a>(&'a self, options: &DashboardOptions) -> Vec<PartitionView<'a>> {
         let view = |partition: &'a Partition| {
-            let (cronjobs, jobs) = (partition.cronjobs.state(options), partition.jobs.state(options));
-            let calendars = partition.calendars.state(options);
-            let present = AsOf { now: options.now(), local: options.local };
+            let (cronjobs, jobs) = (partition.cronjobs.state(), partition.jobs.state());
+            let calendars = partition.calendars.state();
+            let present = AsOf { now: self.contact.now(), local: options.local };
             PartitionView { partition, cronjobs, jobs, calendars, leader: self.leader().clone(), present }
         };
         self.partitions.iter().map(view).collect()

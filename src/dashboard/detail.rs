@@ -80,7 +80,7 @@ pub(super) async fn page(
         .iter()
         .find_map(|view| view.find(key).map(|snapshot| (view.as_of(&snapshot), snapshot.among(&neighbours))));
     let zone = found.as_ref().map_or(app.options.local, |(as_of, snapshot)| snapshot.zone(*as_of));
-    let frame = Frame { home: filter.append_to("/"), ..Frame::new(&app.options, &views, zone) };
+    let frame = Frame { home: filter.append_to("/"), ..Frame::new(app, &views, zone) };
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
@@ -122,7 +122,7 @@ pub(super) async fn page(
     }
     let (run, past) = (explanation.run.as_ref(), explanation.cron_job.last_30_days.as_ref());
     let job = run.and_then(|run| snapshot.job(run.job.as_ref().or(run.blocked_by.as_ref())?));
-    let read = job.map(|job| app.evidence.of_job(&app.options, &snapshot, job));
+    let read = job.map(|job| app.evidence.of_job(app, &snapshot, job));
     let job_evidence = OptionFuture::from(read.as_ref().map(|read| read.latest())).await.flatten();
     let series = series(&snapshot, &runs);
     let figures = figures(&runs, &series, past);

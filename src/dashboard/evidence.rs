@@ -13,7 +13,6 @@ use std::time::Duration;
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::DashboardOptions;
 use super::app::App;
 use super::tasks::Tasks;
 use crate::client::Client;
@@ -86,7 +85,7 @@ impl EvidenceCache {
     /// The evidence for the overview. It covers only the CronJobs whose run history does not store the causes already.
     pub(super) fn of_all(&self, app: Arc<App>) -> Arc<Read<Evidence>> {
         self.read_causes(app.options.clock.mono(), async move {
-            let as_of = AsOf { now: app.options.now(), local: app.options.local };
+            let as_of = AsOf { now: app.contact.now(), local: app.options.local };
             Evidence::read_many(&app.options.client, &all_snapshots(&app), as_of).await
         })
     }
@@ -101,10 +100,12 @@ impl EvidenceCache {
     }
 
     /// Gives `problems` the outputs that are known, and starts to read the others. No page waits for them.
-    pub(super) fn add_outputs(&self, options: &DashboardOptions, mask: Mask, problems: Vec<&mut Problem>) {
+    pub(super) fn add_outputs(&self, app: &App, mask: Mask, problems: Vec<&mut Problem>) {
+        let options = &app.options;
         let wanted = Vec::from_iter(problems.iter().map(|problem| Problem::clone(problem)));
         problems.into_iter().for_each(|problem| self.outputs.fill(problem, &mask));
-        let (outputs, client, now) = (self.outputs.clone(), Client { mask, ..options.client.clone() }, options.now());
+        let (outputs, client, now) =
+            (self.outputs.clone(), Client { mask, ..options.client.clone() }, app.contact.now());
         self.read_logs(options.clock.mono(), async move {
             let lists = outputs.lists_needed(&wanted);
             let _late = timeout(LOGS_WITHIN, outputs.read(&client, &wanted, now)).await;
@@ -122,7 +123,7 @@ impl EvidenceCache {
     pub(super) fn of_cronjob(&self, app: &Arc<App>, snapshot: &CronJobSnapshot) -> Arc<Read<Evidence>> {
         let (options, app) = (&app.options, app.clone());
         let (client, owned_snapshot, cronjob) = (options.client.clone(), snapshot.clone(), &snapshot.cronjob);
-        let now = options.now();
+        let now = app.contact.now();
         let read = async move {
             let mut evidence = Evidence::read(&client, &owned_snapshot).await;
             evidence.add_queues(&all_snapshots(&app));
@@ -132,14 +133,10 @@ impl EvidenceCache {
         self.cronjobs.get(options.clock.mono(), cronjob.uid.clone(), &cronjob.resource_version, REFRESH_AFTER, read)
     }
 
-    pub(super) fn of_job(
-        &self,
-        options: &DashboardOptions,
-        snapshot: &CronJobSnapshot,
-        job: &Arc<JobObject>,
-    ) -> Arc<Read<JobEvidence>> {
+    pub(super) fn of_job(&self, app: &App, snapshot: &CronJobSnapshot, job: &Arc<JobObject>) -> Arc<Read<JobEvidence>> {
+        let options = &app.options;
         let (client, cronjob, owned_job) = (options.client.clone(), snapshot.cronjob.clone(), job.clone());
-        let now = options.now();
+        let now = app.contact.now();
         self.jobs.get(options.clock.mono(), job.uid.clone(), &job.resource_version, REFRESH_AFTER, async move {
             let (evidence, pods) = futures::join!(
                 Evidence::read_job(&client, &cronjob, &owned_job, now),

@@ -1,21 +1,15 @@
 //! A [`Feed`] is a reflector for one collection, such as the Jobs of a namespace, together with the time at which its
 //! store was last known to be current. The dashboard uses that time to warn that a page is stale.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use prometheus_client::registry::Registry;
 
 use super::DashboardOptions;
+use super::contact::{Contact, Moment};
 use super::tasks::Tasks;
 use crate::api::DecodeError;
 use crate::cluster::{Cached, Change, Phase, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions, Store};
 use crate::latest::Latest;
 use crate::model::WallTime;
-
-/// A store that has not been confirmed for this long is stale. It is longer than a routine reconnect of a watch plus
-/// the interval of `Cache::probe`.
-const STALE_AFTER: Duration = Duration::from_secs(6);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum FeedState {
@@ -47,18 +41,20 @@ pub(super) struct Feed<T> {
     pub(super) store: Store<T>,
     health: ReflectorHealth,
     /// When the store was last known to be current.
-    confirmed: Arc<Latest<WallTime>>,
+    confirmed: Latest<Moment>,
+    contact: Contact,
 }
 
 impl<T: Cached> Feed<T> {
     pub(super) fn start(
         options: &DashboardOptions,
+        contact: &Contact,
         tasks: &Tasks,
         path: &str,
         decode: impl Fn(&str) -> Result<T, DecodeError> + Send + Sync + 'static,
     ) -> Self {
-        let confirmed = Arc::new(Latest::new(options.now()));
-        let (sink_confirmed, sink_options) = (confirmed.clone(), options.clone());
+        let confirmed = Latest::new(contact.moment());
+        let (sink_confirmed, sink_contact) = (confirmed.clone(), contact.clone());
         let reflector = Reflector::with_text_decoder(
             options.client.streams.clone(),
             options.clock.clone(),
@@ -66,32 +62,30 @@ impl<T: Cached> Feed<T> {
             decode,
             move |change: Change<T>| {
                 if matches!(change, Change::Synced | Change::Relisted) {
-                    sink_confirmed.set(sink_options.now());
+                    sink_confirmed.set(sink_contact.moment());
                 }
             },
             &ReflectorMetrics::register(&mut Registry::default()),
         );
-        let feed = Self { store: reflector.store(), health: reflector.health(), confirmed };
+        let feed = Self { store: reflector.store(), health: reflector.health(), confirmed, contact: contact.clone() };
         tasks.spawn(reflector.run(tasks.stop.clone()));
         feed
     }
 
     /// Records that the API server has just responded to a probe. If the watch is open, the absence of watch events
     /// then means that the store is current.
-    pub(super) fn on_contact(&self, now: WallTime) {
+    pub(super) fn on_contact(&self) {
         if self.health.report().phase == Phase::Watching {
-            self.confirmed.set(now);
+            self.confirmed.set(self.contact.moment());
         }
     }
 
-    pub(super) fn state(&self, options: &DashboardOptions) -> FeedState {
-        let since = self.confirmed.get();
-        // The age is measured in wall time, because the monotonic clock stops while a laptop sleeps.
-        let age = options.clock.lasting((options.now() - since).to_std().unwrap_or_default());
+    pub(super) fn state(&self) -> FeedState {
+        let confirmed = self.confirmed.get();
         match self.health.report().trouble {
             Some(error) if self.health.is_forbidden() => FeedState::Forbidden(error),
             error if !self.store.has_synced() => error.map_or(FeedState::Loading, FeedState::Failed),
-            error if age > STALE_AFTER => FeedState::Stale { since, error },
+            error if self.contact.is_stale(confirmed) => FeedState::Stale { since: confirmed.server, error },
             _ => FeedState::Live,
         }
     }

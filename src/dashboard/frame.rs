@@ -7,6 +7,7 @@ use axum::response::Response;
 use http::StatusCode;
 
 use super::DashboardOptions;
+use super::app::App;
 use super::cache::PartitionView;
 use super::feed::FeedState;
 use super::html::{Times, grouped, respond};
@@ -60,8 +61,8 @@ struct Message<'a> {
 }
 
 impl Frame {
-    pub(super) fn new(options: &DashboardOptions, views: &[PartitionView<'_>], zone: Zone) -> Self {
-        let times = Times { now: options.now(), zone };
+    pub(super) fn new(app: &App, views: &[PartitionView<'_>], zone: Zone) -> Self {
+        let times = Times { now: app.contact.now(), zone };
         let notices = no_leader_notice(views, times)
             .into_iter()
             .chain(stale_notice(views, times))
@@ -69,8 +70,8 @@ impl Frame {
             .chain(undecodable_notice(views))
             .collect();
         Self {
-            cluster: options.cluster.clone(),
-            scope: describe_scope(options),
+            cluster: app.options.cluster.clone(),
+            scope: describe_scope(&app.options),
             times,
             status: CacheStatus::of(views),
             notices,

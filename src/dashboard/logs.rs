@@ -32,7 +32,7 @@ pub(super) async fn tail(
     let job = snapshot.job(job).ok_or_else(gone)?;
     let mut tail = Tail::default();
     let read = async {
-        let evidence = app.evidence.of_job(&app.options, snapshot, job).finished().await;
+        let evidence = app.evidence.of_job(app, snapshot, job).finished().await;
         let log =
             evidence.pods.logs(&Containers::All).into_iter().find(|log| log.id() == id).ok_or(ReadError::Deleted)?;
         // Asking for one more line than is kept shows whether the log has earlier lines.

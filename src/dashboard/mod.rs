@@ -10,6 +10,7 @@
 mod app;
 mod cache;
 mod chart;
+mod contact;
 mod coordination;
 mod days;
 mod detail;
@@ -42,7 +43,7 @@ use self::token::Token;
 use crate::api::wire;
 use crate::client::{Client, CommandScope};
 use crate::clock::Clock;
-use crate::model::{Flavor, ObjectKey, WallTime};
+use crate::model::{Flavor, ObjectKey};
 use crate::schedule::Zone;
 use crate::util::percent;
 
@@ -60,17 +61,10 @@ pub(crate) struct DashboardOptions {
     /// The zone of CronJobs without `spec.timeZone`.
     pub(crate) local: Zone,
     pub(crate) clock: Clock,
-    /// How far the API server's clock is ahead of `clock`.
+    /// How far the API server's clock is ahead of `clock` at the start.
     pub(crate) skew: TimeDelta,
     /// The seed for the reflectors' random numbers.
     pub(crate) seed: u64,
-}
-
-impl DashboardOptions {
-    /// The current time by the API server's clock.
-    fn now(&self) -> WallTime {
-        self.clock.wall() + self.skew
-    }
 }
 
 /// A dashboard that has bound its port and is ready to [`serve`](Self::serve).
@@ -109,8 +103,9 @@ impl Dashboard {
         let app = Arc::new(App::start(self.options, self.token, &self.flavors, &tasks));
         tasks.spawn(axum::serve(self.listener, routes::router(app.clone())).into_future());
         tasks.spawn(async move {
-            let App { cache, options, .. } = &*app;
-            futures::join!(cache.probe(options), cache.poll_leader(options), cache.poll_links(options))
+            let App { cache, contact, options, .. } = &*app;
+            let probe = contact.probe(&options.client, || cache.on_contact());
+            futures::join!(probe, cache.poll_leader(options), cache.poll_links(options))
         });
         tasks.wait().await;
     }

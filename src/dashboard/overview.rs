@@ -71,7 +71,7 @@ struct HealthCount {
 
 pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token: bool) -> Response {
     let (views, local) = (app.cache.views(&app.options), app.options.local);
-    let mut frame = Frame::new(&app.options, &views, filter.zone.unwrap_or(local));
+    let mut frame = Frame::new(app, &views, filter.zone.unwrap_or(local));
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
@@ -101,7 +101,7 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
     }
     if has_token && let Some(mask) = patterns.mask {
         let problems = all.iter_mut().filter_map(|row| row.summary.problem.as_mut()).collect();
-        app.evidence.add_outputs(&app.options, mask, problems);
+        app.evidence.add_outputs(app, mask, problems);
     }
 
     // The user selects a minute in the chart and a health state in the counts. Each of the two ignores its own filter,

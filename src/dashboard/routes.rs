@@ -124,5 +124,5 @@ fn bad_request(app: &App, error: &str) -> Response {
 }
 
 fn frame(app: &App) -> Frame {
-    Frame::new(&app.options, &app.cache.views(&app.options), app.options.local)
+    Frame::new(app, &app.cache.views(&app.options), app.options.local)
 }

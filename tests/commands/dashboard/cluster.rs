@@ -29,10 +29,14 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start() -> Self {
+        Self::with_clock(Clock::system()).await
+    }
+
+    pub(crate) async fn with_clock(clock: Clock) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, kubeconfig) = (listener.local_addr().unwrap(), NamedTempFile::new().unwrap());
         std::fs::write(&kubeconfig, server::kubeconfig(address)).unwrap();
-        let sandbox = Sandbox::new(Clock::system(), 1, Options::default());
+        let sandbox = Sandbox::new(clock, 1, Options::default());
         let server = sandbox.clone();
         TaskTracker::new().spawn(async move { server.serve(listener, CancellationToken::new()).await });
         let due = Clock::system().wall().duration_trunc(TimeDelta::minutes(1)).unwrap() - TimeDelta::hours(2);

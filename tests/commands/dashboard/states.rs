@@ -56,6 +56,16 @@ async fn an_outage_freezes_the_health_until_the_server_is_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_page_follows_a_server_whose_clock_runs_ahead() {
+    let clock = Clock::scaled(1);
+    let cluster = Cluster::with_clock(clock.clone()).await;
+    let served = cluster.dashboard(&[]).synced().await;
+    clock.step(TimeDelta::days(1));
+    cluster.add("default", "fresh", json!({"status": {"lastScheduleTime": clock.wall()}})).await;
+    assert_shows(&served.until("/", 200, "1 CronJob, no problems found").await, &[">Connected<"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_namespace_or_a_broken_object_does_not_hide_the_others() {
     let cluster = Cluster::start().await;
     cluster.add("ml", "broken", json!({"spec": {"suspend": "yes"}})).await;

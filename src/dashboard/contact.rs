@@ -1,0 +1,132 @@
+//! [`Contact`]: what the dashboard's probe of `/version` shows about the API server: whether it responds, and its time.
+//!
+//! The watches cannot show whether it responds, because after a loss of the network they look open for much longer.
+
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use http::Request;
+use http::header::{CONTENT_TYPE, DATE};
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+use crate::client::Client;
+use crate::clock::Clock;
+use crate::latest::Latest;
+use crate::model::WallTime;
+
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(30);
+/// What has not been confirmed for this long is stale. It is longer than a routine reconnect of a watch plus
+/// [`PROBE_INTERVAL`].
+const STALE_AFTER: Duration = Duration::from_secs(6);
+
+/// One moment, by both clocks.
+#[derive(Clone, Copy)]
+pub(super) struct Moment {
+    local: WallTime,
+    pub(super) server: WallTime,
+}
+
+/// Clones share the state.
+#[derive(Clone)]
+pub(super) struct Contact {
+    clock: Clock,
+    state: Latest<State>,
+}
+
+#[derive(Clone, Copy)]
+struct State {
+    /// How far the API server's clock is ahead of the local one.
+    skew: TimeDelta,
+}
+
+/// The response to a probe.
+struct Reply {
+    /// By the local clock.
+    sent: WallTime,
+    /// The `Date` header.
+    date: Option<WallTime>,
+}
+
+impl Contact {
+    pub(super) fn new(clock: Clock, skew: TimeDelta) -> Self {
+        Self { state: Latest::new(State { skew }), clock }
+    }
+
+    /// The current time by the API server's clock.
+    pub(super) fn now(&self) -> WallTime {
+        self.moment().server
+    }
+
+    pub(super) fn moment(&self) -> Moment {
+        let local = self.clock.wall();
+        Moment { local, server: local + self.state.get().skew }
+    }
+
+    /// The age is measured on the local wall clock. The monotonic clock stops while a laptop sleeps, and a sandbox's
+    /// clock gains minutes between two probes.
+    pub(super) fn is_stale(&self, confirmed: Moment) -> bool {
+        let age = (self.clock.wall() - confirmed.local).to_std().unwrap_or_default();
+        self.clock.lasting(age) > STALE_AFTER
+    }
+
+    /// Keeps probing, and calls `on_response` after each response. A probe does not wait for the one before it, so a
+    /// server that is only slow still responds once in each interval.
+    pub(super) async fn probe(&self, client: &Client, on_response: impl Fn()) {
+        let mut ticks = interval(PROBE_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut in_flight = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                biased;
+                Some(result) = in_flight.next() => {
+                    if let Ok(Some(reply)) = result {
+                        self.measure_skew(&reply);
+                        on_response();
+                    }
+                }
+                _ = ticks.tick() => in_flight.push(timeout(PROBE_TIMEOUT, self.send_probe(client))),
+            }
+        }
+    }
+
+    /// A 4xx status counts as a response. A success that is not JSON comes from a proxy, such as a captive portal.
+    async fn send_probe(&self, client: &Client) -> Option<Reply> {
+        let sent = self.clock.wall();
+        let request = Request::get("/version").body(Vec::new().into()).ok()?;
+        let (head, body) = client.kube.send(request).await.ok()?.into_parts();
+        // Over HTTP/1.1, an unread body would close the connection.
+        body.collect_bytes().await.ok()?;
+        let header = |name| head.headers.get(name)?.to_str().ok();
+        let is_json = header(CONTENT_TYPE).is_none_or(|kind| kind.contains("json"));
+        let date = header(DATE).and_then(|date| DateTime::parse_from_rfc2822(date).ok());
+        let is_response = head.status.is_client_error() || head.status.is_success() && is_json;
+        is_response.then(|| Reply { sent, date: date.map(|date| date.to_utc()) })
+    }
+
+    /// The server wrote its `Date` at some time while the probe was in flight, and rounded it down to a second. The
+    /// skew changes only as far as that proves it wrong, so a slow response does not move the clock.
+    fn measure_skew(&self, reply: &Reply) {
+        let Some(date) = reply.date else { return };
+        let (least, most) = (date - self.clock.wall(), date - reply.sent + TimeDelta::seconds(1));
+        self.state.update(|state| state.skew = state.skew.min(most).max(least));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_clock_follows_the_server_but_not_a_slow_response() {
+        let contact = Contact::new(Clock::starting_at(WallTime::UNIX_EPOCH), TimeDelta::zero());
+        let at = |seconds| WallTime::UNIX_EPOCH + TimeDelta::seconds(seconds);
+        let now_after = |sent, date| {
+            contact.measure_skew(&Reply { sent: at(sent), date: Some(at(date)) });
+            contact.now().timestamp()
+        };
+        assert_eq!([now_after(-20, -20), now_after(0, 3600), now_after(0, -60)], [0, 3600, -59]);
+    }
+}
