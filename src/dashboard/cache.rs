@@ -8,12 +8,12 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use super::DashboardOptions;
-use super::contact::Contact;
+use super::contact::{Contact, Watches};
 use super::feed::{Feed, FeedState};
 use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
 use crate::client::{Leader, find_leader};
-use crate::cluster::Cached;
+use crate::cluster::{Cached, Phase};
 use crate::mask::Mask;
 use crate::model::{Adoption, Flavor, JobObject, ObjectKey, WallTime};
 use crate::plan::{CALENDAR_LABEL, Calendar};
@@ -98,20 +98,29 @@ impl Cache {
     }
 
     /// Records that the API server has just responded to a probe.
-    pub(super) fn on_contact(&self) {
+    pub(super) fn on_contact(&self) -> Watches {
         for partition in &self.partitions {
             partition.cronjobs.on_contact();
             partition.jobs.on_contact();
             partition.calendars.on_contact();
         }
+        let mut phases = Vec::new();
+        for Partition { cronjobs, .. } in &self.partitions {
+            if cronjobs.state().is_readable() {
+                phases.push(cronjobs.phase());
+            }
+        }
+        if phases.contains(&Phase::Pausing) && !phases.contains(&Phase::Watching) { Watches::Down } else { Watches::Up }
     }
 
     /// Keeps `leader` up to date. It polls instead of watching, because the Lease may have to be searched for.
     pub(super) async fn poll_leader(&self, options: &DashboardOptions) {
         let DashboardOptions { client, scope, lease, .. } = options;
         loop {
-            let leader = find_leader(client, scope, lease.as_ref(), self.contact.now()).await;
-            *self.leader() = leader.ok();
+            let read = find_leader(client, scope, lease.as_ref(), self.contact.now());
+            if let Some(leader) = self.contact.unless_outage(read, Result::is_err).await {
+                *self.leader() = leader.ok();
+            }
             tokio::time::sleep(LEASE_INTERVAL).await;
         }
     }
@@ -120,14 +129,16 @@ impl Cache {
     /// controller's ConfigMap.
     pub(super) async fn poll_links(&self, options: &DashboardOptions) {
         loop {
-            match read_settings(&options.client, options.lease.as_ref()).await {
-                Ok(settings) => {
+            let read = read_settings(&options.client, options.lease.as_ref());
+            match self.contact.unless_outage(read, Result::is_err).await {
+                None => {}
+                Some(Ok(settings)) => {
                     let unread = settings.unread_patterns(&options.client, &options.scope, self.contact.now()).await;
                     let mistake = settings.mistake();
                     *self.patterns() = Patterns { mask: Some(settings.mask), warning: unread.or(mistake.clone()) };
                     *self.links() = mistake.map_or(Ok(settings.links), Err);
                 }
-                Err(error) => {
+                Some(Err(error)) => {
                     self.patterns().warning = Some(format!("{error:#}"));
                     *self.links() = Err(format!("{error:#}"));
                 }

@@ -40,6 +40,19 @@ pub(super) struct Contact {
 struct State {
     /// How far the API server's clock is ahead of the local one.
     skew: TimeDelta,
+    last_response: Moment,
+    /// The number of probes that have ended, with or without a response.
+    probes: u64,
+    /// How many of them have shown an outage.
+    outage_signs: u64,
+}
+
+/// What the watches say at the time of a response.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Watches {
+    /// They have failed and none is open, as when the API server has lost etcd.
+    Down,
+    Up,
 }
 
 /// The response to a probe.
@@ -52,7 +65,9 @@ struct Reply {
 
 impl Contact {
     pub(super) fn new(clock: Clock, skew: TimeDelta) -> Self {
-        Self { state: Latest::new(State { skew }), clock }
+        let local = clock.wall();
+        let last_response = Moment { local, server: local + skew };
+        Self { state: Latest::new(State { skew, last_response, probes: 0, outage_signs: 0 }), clock }
     }
 
     /// The current time by the API server's clock.
@@ -72,9 +87,34 @@ impl Contact {
         self.clock.lasting(age) > STALE_AFTER
     }
 
+    /// Whether the responses to the probe have a gap that has not ended yet.
+    fn is_in_gap(&self) -> bool {
+        self.is_stale(self.state.get().last_response)
+    }
+
+    /// Returns the result of `read`, or `None` in an outage, in which the caller keeps what it has. A read can fail
+    /// before the outage is known, so a result that `has_failed` waits for the next probe.
+    pub(super) async fn unless_outage<T>(
+        &self,
+        read: impl Future<Output = T>,
+        has_failed: impl FnOnce(&T) -> bool,
+    ) -> Option<T> {
+        if self.is_in_gap() {
+            return None;
+        }
+        let signs_before = self.state.get().outage_signs;
+        let result = read.await;
+        if !has_failed(&result) {
+            return Some(result);
+        }
+        let probes = self.state.get().probes;
+        let after = timeout(STALE_AFTER, self.state.wait_for(|state| state.probes > probes)).await.ok()?;
+        (after.outage_signs == signs_before).then_some(result)
+    }
+
     /// Keeps probing, and calls `on_response` after each response. A probe does not wait for the one before it, so a
     /// server that is only slow still responds once in each interval.
-    pub(super) async fn probe(&self, client: &Client, on_response: impl Fn()) {
+    pub(super) async fn probe(&self, client: &Client, on_response: impl Fn() -> Watches) {
         let mut ticks = interval(PROBE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut in_flight = FuturesUnordered::new();
@@ -82,10 +122,17 @@ impl Contact {
             tokio::select! {
                 biased;
                 Some(result) = in_flight.next() => {
-                    if let Ok(Some(reply)) = result {
-                        self.measure_skew(&reply);
-                        on_response();
-                    }
+                    let is_outage = match result {
+                        Ok(Some(reply)) => {
+                            let ends_gap = self.on_reply(&reply);
+                            on_response() == Watches::Down || ends_gap
+                        }
+                        Ok(None) | Err(_) => true,
+                    };
+                    self.state.update(|state| {
+                        state.probes += 1;
+                        state.outage_signs += u64::from(is_outage);
+                    });
                 }
                 _ = ticks.tick() => in_flight.push(timeout(PROBE_TIMEOUT, self.send_probe(client))),
             }
@@ -104,6 +151,15 @@ impl Contact {
         let date = header(DATE).and_then(|date| DateTime::parse_from_rfc2822(date).ok());
         let is_response = head.status.is_client_error() || head.status.is_success() && is_json;
         is_response.then(|| Reply { sent, date: date.map(|date| date.to_utc()) })
+    }
+
+    /// Returns whether `reply` ends a gap.
+    fn on_reply(&self, reply: &Reply) -> bool {
+        let ends_gap = self.is_in_gap();
+        self.measure_skew(reply);
+        let now = self.moment();
+        self.state.update(|state| state.last_response = now);
+        ends_gap
     }
 
     /// The server wrote its `Date` at some time while the probe was in flight, and rounded it down to a second. The

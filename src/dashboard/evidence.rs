@@ -2,7 +2,8 @@
 //!
 //! They are not watched, but listed for the dashboard pages that are open. Each read runs in the background, so that a
 //! slow API server does not delay the page. Its result is reused, so that a page that keeps refreshing costs few
-//! requests. The more lists the overview needs, the longer its result is reused.
+//! requests. The more lists the overview needs, the longer its result is reused. In an outage of the API server, the
+//! last result stays.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -61,8 +62,12 @@ impl OverviewLists {
 /// What is read for the Job that a CronJob's page shows.
 pub(super) struct JobEvidence {
     pub(super) evidence: Evidence,
-    /// The Job's Pods, from which the list of container logs is derived.
-    pub(super) pods: Pods,
+    /// The Job's Pods, from which the list of container logs is derived. `None` if they could not be read.
+    pub(super) pods: Option<Pods>,
+}
+
+fn has_failures(evidence: &Evidence) -> bool {
+    !evidence.failures.is_empty()
 }
 
 impl EvidenceCache {
@@ -86,16 +91,21 @@ impl EvidenceCache {
     pub(super) fn of_all(&self, app: Arc<App>) -> Arc<Read<Evidence>> {
         self.read_causes(app.options.clock.mono(), async move {
             let as_of = AsOf { now: app.contact.now(), local: app.options.local };
-            Evidence::read_many(&app.options.client, &all_snapshots(&app), as_of).await
+            let read = async { Evidence::read_many(&app.options.client, &all_snapshots(&app), as_of).await };
+            app.contact.unless_outage(read, has_failures).await
         })
     }
 
-    fn read_causes(&self, now: Instant, fetch: impl Future<Output = Evidence> + Send + 'static) -> Arc<Read<Evidence>> {
+    fn read_causes(
+        &self,
+        now: Instant,
+        fetch: impl Future<Output = Option<Evidence>> + Send + 'static,
+    ) -> Arc<Read<Evidence>> {
         let lists = self.overview_lists.clone();
         self.overview.get(now, (), "", self.overview_interval(), async move {
-            let evidence = fetch.await;
+            let evidence = fetch.await?;
             lists.for_causes.store(evidence.lists, Ordering::Relaxed);
-            evidence
+            Some(evidence)
         })
     }
 
@@ -116,34 +126,41 @@ impl EvidenceCache {
     /// `fetch` returns the number of its lists.
     fn read_logs(&self, now: Instant, fetch: impl Future<Output = usize> + Send + 'static) {
         let lists = self.overview_lists.clone();
-        let read = async move { lists.for_logs.store(fetch.await, Ordering::Relaxed) };
+        let read = async move {
+            lists.for_logs.store(fetch.await, Ordering::Relaxed);
+            Some(())
+        };
         self.logs.get(now, (), "", self.overview_interval(), read);
     }
 
     pub(super) fn of_cronjob(&self, app: &Arc<App>, snapshot: &CronJobSnapshot) -> Arc<Read<Evidence>> {
         let (options, app) = (&app.options, app.clone());
         let (client, owned_snapshot, cronjob) = (options.client.clone(), snapshot.clone(), &snapshot.cronjob);
-        let now = app.contact.now();
+        let (now, contact) = (app.contact.now(), app.contact.clone());
         let read = async move {
             let mut evidence = Evidence::read(&client, &owned_snapshot).await;
             evidence.add_queues(&all_snapshots(&app));
             evidence.find_outdated_jobs(&client, &owned_snapshot, now).await;
             evidence
         };
+        let read = async move { contact.unless_outage(read, has_failures).await };
         self.cronjobs.get(options.clock.mono(), cronjob.uid.clone(), &cronjob.resource_version, REFRESH_AFTER, read)
     }
 
     pub(super) fn of_job(&self, app: &App, snapshot: &CronJobSnapshot, job: &Arc<JobObject>) -> Arc<Read<JobEvidence>> {
         let options = &app.options;
         let (client, cronjob, owned_job) = (options.client.clone(), snapshot.cronjob.clone(), job.clone());
-        let now = app.contact.now();
-        self.jobs.get(options.clock.mono(), job.uid.clone(), &job.resource_version, REFRESH_AFTER, async move {
+        let (now, contact) = (app.contact.now(), app.contact.clone());
+        let read = async move {
             let (evidence, pods) = futures::join!(
                 Evidence::read_job(&client, &cronjob, &owned_job, now),
                 Pods::read(&client, &cronjob, &owned_job)
             );
-            JobEvidence { evidence, pods: pods.unwrap_or_default() }
-        })
+            JobEvidence { evidence, pods: pods.ok() }
+        };
+        let has_failed = |job: &JobEvidence| job.pods.is_none() || has_failures(&job.evidence);
+        let read = async move { contact.unless_outage(read, has_failed).await };
+        self.jobs.get(options.clock.mono(), job.uid.clone(), &job.resource_version, REFRESH_AFTER, read)
     }
 }
 
@@ -170,7 +187,8 @@ pub(super) struct Read<T> {
     version: Box<str>,
     /// The result of the previous read, which pages show until this one has finished.
     previous: Option<Arc<T>>,
-    result: SetOnce<Arc<T>>,
+    /// After an outage this is `previous` again.
+    result: SetOnce<Option<Arc<T>>>,
 }
 
 impl<K: Eq + Hash, T: Send + Sync + 'static> Reads<K, T> {
@@ -179,14 +197,14 @@ impl<K: Eq + Hash, T: Send + Sync + 'static> Reads<K, T> {
     }
 
     /// Returns the read for `key` if it is in flight, or if it began less than `interval` ago and at this resource
-    /// `version`. Otherwise it spawns `fetch` and returns that new read.
+    /// `version`. Otherwise it spawns `fetch` and returns that new read. `fetch` returns `None` in an outage.
     fn get(
         &self,
         now: Instant,
         key: K,
         version: &str,
         interval: Duration,
-        fetch: impl Future<Output = T> + Send + 'static,
+        fetch: impl Future<Output = Option<T>> + Send + 'static,
     ) -> Arc<Read<T>> {
         let is_in_flight = |read: &Read<T>| read.result.get().is_none();
         let is_recent = |read: &Read<T>| now < read.started + interval;
@@ -198,25 +216,28 @@ impl<K: Eq + Hash, T: Send + Sync + 'static> Reads<K, T> {
             if is_in_flight(read) || *read.version == *version && is_recent(read) {
                 return read.clone();
             }
-            previous = read.result.get().cloned();
+            previous = read.result.get().cloned().flatten();
         }
         let read = Arc::new(Read { started: now, version: version.into(), previous, result: SetOnce::new() });
         entries.insert(key, Entry { read: read.clone(), asked: now });
         let pending = read.clone();
-        self.tasks.spawn(async move { pending.result.set(Arc::new(fetch.await)) });
+        self.tasks.spawn(async move {
+            let result = fetch.await.map(Arc::new);
+            pending.result.set(result.or_else(|| pending.previous.clone()))
+        });
         read
     }
 }
 
 impl<T> Read<T> {
-    /// Waits briefly for the result, and falls back to the previous one. Returns `None` while the first read is in
-    /// flight.
+    /// Waits briefly for the result, and falls back to the previous one. Returns `None` until a read has
+    /// had a result.
     pub(super) async fn latest(&self) -> Option<Arc<T>> {
         let result = timeout_at(self.started + WAIT, self.result.wait()).await;
-        result.ok().or(self.previous.as_ref()).cloned()
+        result.unwrap_or(&self.previous).clone()
     }
 
-    pub(super) async fn finished(&self) -> Arc<T> {
+    pub(super) async fn finished(&self) -> Option<Arc<T>> {
         self.result.wait().await.clone()
     }
 }

@@ -80,6 +80,10 @@ impl<T: Cached> Feed<T> {
         }
     }
 
+    pub(super) fn phase(&self) -> Phase {
+        self.health.report().phase
+    }
+
     pub(super) fn state(&self) -> FeedState {
         let confirmed = self.confirmed.get();
         match self.health.report().trouble {

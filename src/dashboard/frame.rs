@@ -132,6 +132,10 @@ impl CacheStatus {
         }
     }
 
+    pub(super) fn is_stale(self) -> bool {
+        self == Self::Stale
+    }
+
     pub(super) fn is_loading(self) -> bool {
         matches!(self, Self::Loading { .. })
     }

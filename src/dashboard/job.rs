@@ -25,16 +25,19 @@ pub(super) struct JobPanel<'a> {
     pub(super) logs: Vec<ContainerLog>,
     /// The log that is selected when the page opens.
     pub(super) default_log: Option<ContainerLog>,
+    /// Whether the Pods could be read, so that an empty list means that there are none.
+    pub(super) knows_pods: bool,
     /// Messages about the objects that could not be read.
     pub(super) failures: &'a [String],
 }
 
 impl<'a> JobPanel<'a> {
     pub(super) fn new(job: &'a JobObject, JobEvidence { evidence, pods }: &'a JobEvidence, now: WallTime) -> Self {
-        let (attempts, mut logs) = (evidence.attempts(job), pods.logs(&Containers::All));
+        let attempts = evidence.attempts(job);
+        let mut logs = pods.as_ref().map(|pods| pods.logs(&Containers::All)).unwrap_or_default();
         let (omitted, attempts) = attempts.split_at(attempts.len().saturating_sub(MAX_ATTEMPTS));
         logs.drain(..logs.len().saturating_sub(MAX_LOGS));
-        let default_log = pods.default_log(job);
+        let default_log = pods.as_ref().and_then(|pods| pods.default_log(job));
         // The default log stays in the list even if it is older than the newest `MAX_LOGS`.
         logs.splice(..0, default_log.clone().filter(|log| !logs.contains(log)));
         Self {
@@ -46,6 +49,7 @@ impl<'a> JobPanel<'a> {
             events: evidence.events_of(job),
             logs,
             default_log,
+            knows_pods: pods.is_some(),
             failures: &evidence.failures,
         }
     }

@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use anyhow::anyhow;
 use http::StatusCode;
 use kube::core::subresource::LogParams;
 
@@ -33,13 +34,21 @@ pub(super) async fn tail(
     let mut tail = Tail::default();
     let read = async {
         let evidence = app.evidence.of_job(app, snapshot, job).finished().await;
-        let log =
-            evidence.pods.logs(&Containers::All).into_iter().find(|log| log.id() == id).ok_or(ReadError::Deleted)?;
+        let Some(pods) = evidence.as_ref().and_then(|evidence| evidence.pods.as_ref()) else {
+            return Err(ReadError::Failed(anyhow!("the Pods could not be read")));
+        };
+        let log = pods.logs(&Containers::All).into_iter().find(|log| log.id() == id).ok_or(ReadError::Deleted)?;
         // Asking for one more line than is kept shows whether the log has earlier lines.
         let options = LogParams { tail_lines: Some(MAX_LINES as i64 + 1), ..LogParams::default() };
         log.read(&app.options.client, &options, |line| tail.push(line)).await
     };
-    match tokio::time::timeout(TIMEOUT, read).await {
+    let read = tokio::time::timeout(TIMEOUT, read);
+    let has_failed = |result: &Result<_, _>| !matches!(result, Ok(Ok(()) | Err(ReadError::Deleted)));
+    let Some(result) = app.contact.unless_outage(read, has_failed).await else {
+        // With this status, `assets/logs.js` keeps the log that it shows.
+        return Err((StatusCode::SERVICE_UNAVAILABLE, "The log will be read when the API server is back.".to_owned()));
+    };
+    match result {
         Ok(Ok(())) => Ok(tail.text()),
         Ok(Err(ReadError::Deleted)) => Err(gone()),
         Ok(Err(error)) => {

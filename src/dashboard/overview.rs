@@ -91,10 +91,14 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
         return frame.message(StatusCode::OK, "No CronJobs", &text);
     }
 
-    for failure in &evidence.failures {
-        frame.notices.push(Notice { title: "Causes may be missing.".to_owned(), text: failure.clone(), error: None });
+    // In an outage nothing is read, whatever the namespaces, and the notice of the outage says so.
+    if !frame.status.is_stale() {
+        let title = "Causes may be missing.";
+        for failure in &evidence.failures {
+            frame.notices.push(Notice { title: title.to_owned(), text: failure.clone(), error: None });
+        }
+        frame.notices.extend(age_notice(app.evidence.overview_interval()));
     }
-    frame.notices.extend(age_notice(app.evidence.overview_interval()));
     let patterns = app.cache.patterns().clone();
     if has_token && let Some(text) = patterns.warning.filter(|_| all.iter().any(|row| row.summary.problem.is_some())) {
         frame.notices.push(Notice { title: "Masking:".to_owned(), text, error: None });

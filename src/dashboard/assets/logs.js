@@ -3,6 +3,9 @@
 
 import { authorization } from "./token.js";
 
+/** The status of a response while the API server is down. The page has a notice for that. */
+const OUTAGE = 503;
+
 /** The id of the option that the user has chosen. While it is empty, the page's default applies. */
 let chosen = "";
 /** @type {{ view: Element, url: string, isFinal: boolean, isHeldBack: boolean } | undefined} */
@@ -36,8 +39,9 @@ export async function updateLog() {
     const response = await fetch(current.url, { headers: authorization(), signal });
     const text = await response.text();
     const hasSelection = isSame && getSelection()?.isCollapsed === false && getSelection()?.containsNode(view, true);
-    if (!hasSelection) show(view, response.ok ? text : "", response.ok ? "The log is empty." : text);
-    current.isHeldBack = Boolean(hasSelection && text && view.textContent !== text);
+    const keepsLog = response.status === OUTAGE && !view.classList.contains("muted");
+    if (!hasSelection && !keepsLog) show(view, response.ok ? text : "", response.ok ? "The log is empty." : text);
+    current.isHeldBack = Boolean(hasSelection && !keepsLog && text && view.textContent !== text);
     current.isFinal = response.ok && hasEnded && !hasSelection;
   } catch {
     // The next update tries again, and shows a notice if the dashboard has stopped.

@@ -35,7 +35,7 @@ impl Rig {
         let read = self.cache.read_causes(now, async move {
             let mut evidence = Evidence::default();
             evidence.lists = lists.await;
-            evidence
+            Some(evidence)
         });
         self.cache.read_logs(now, self.send(load.for_logs, 1));
         read.latest().await.is_some()

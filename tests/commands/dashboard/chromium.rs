@@ -49,6 +49,7 @@ async fn the_pages_work_in_a_browser() {
         "kubeconfig": cluster.kubeconfig.path(),
         "restricted": restricted.kubeconfig.path(),
         "failures": failures.kubeconfig.path(),
+        "failuresApi": format!("http://{}", failures.address),
         "stale": stale.url,
     });
     let mut command = Command::new(node);

@@ -11,7 +11,7 @@ import { chromium } from "playwright-core";
 /** @import { TestContext } from "node:test" */
 /** @import { BrowserContextOptions, Page } from "playwright-core" */
 
-/** @type {Record<"chromium" | "binary" | "api" | "kubeconfig" | "restricted" | "failures" | "stale", string>} */
+/** @type {Record<"chromium" | "binary" | "api" | "kubeconfig" | "restricted" | "failures" | "failuresApi" | "stale", string>} */
 export const setup = JSON.parse(
   process.env.DASHBOARD_SETUP ?? assert.fail("run: cargo test --test commands chromium:: -- --ignored"),
 );
