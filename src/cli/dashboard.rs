@@ -8,7 +8,7 @@ use super::process::{random_seed, stop_on_signals};
 use super::terminal::{self, Terminal};
 use super::values::parse_zone;
 use crate::clock::Clock;
-use crate::dashboard::{Dashboard, DashboardOptions};
+use crate::dashboard::{Connections, Dashboard, DashboardOptions};
 use crate::schedule::Zone;
 
 /// The ports to try in order. A fixed first choice keeps bookmarks and open tabs working after a restart; 0 picks a
@@ -34,7 +34,7 @@ pub(super) struct DashboardArgs {
 
 pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
     let cluster = args.connection.cluster_name()?;
-    let (client, scope) = args.connection.connect(None, &Terminal::default()).await?;
+    let (client, scope, [requests, watches]) = args.connection.connect_lasting(None, &Terminal::default()).await?;
     let clock = Clock::system();
     let now = clock.wall();
     let options = DashboardOptions {
@@ -49,7 +49,7 @@ pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
         seed: random_seed(),
     };
     let ports = if args.port.is_some() { args.port.as_slice() } else { &DEFAULT_PORTS };
-    let dashboard = Dashboard::bind(options, ports).await?;
+    let dashboard = Dashboard::bind(options, ports).await?.on_connections(Connections { requests, watches });
     let stop = stop_on_signals()?;
     // A closed pipe, as after `| head -1`, does not stop the server.
     let _unread = terminal::line(dashboard.url())

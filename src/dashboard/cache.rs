@@ -57,7 +57,7 @@ pub(super) struct PartitionView<'a> {
     partition: &'a Partition,
     pub(super) cronjobs: FeedState,
     pub(super) jobs: FeedState,
-    calendars: FeedState,
+    pub(super) calendars: FeedState,
     leader: Option<Leader>,
     present: AsOf,
 }
@@ -98,11 +98,11 @@ impl Cache {
     }
 
     /// Records that the API server has just responded to a probe.
-    pub(super) fn on_contact(&self) -> Watches {
+    pub(super) fn on_contact(&self, ends_gap: bool) -> Watches {
         for partition in &self.partitions {
-            partition.cronjobs.on_contact();
-            partition.jobs.on_contact();
-            partition.calendars.on_contact();
+            partition.cronjobs.on_contact(ends_gap);
+            partition.jobs.on_contact(ends_gap);
+            partition.calendars.on_contact(ends_gap);
         }
         let mut phases = Vec::new();
         for Partition { cronjobs, .. } in &self.partitions {
@@ -193,7 +193,7 @@ impl PartitionView<'_> {
     }
 
     fn stale_since(&self) -> Option<WallTime> {
-        self.cronjobs.stale_since().into_iter().chain(self.jobs.stale_since()).min()
+        [&self.cronjobs, &self.jobs, &self.calendars].into_iter().filter_map(FeedState::stale_since).min()
     }
 
     /// The time and the default time zone with which to evaluate this CronJob. See [`known_until`].

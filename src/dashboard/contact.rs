@@ -1,6 +1,9 @@
 //! [`Contact`]: what the dashboard's probe of `/version` shows about the API server: whether it responds, and its time.
 //!
 //! The watches cannot show whether it responds, because after a loss of the network they look open for much longer.
+//!
+//! A *gap* is a time of more than [`STALE_AFTER`] without any response. The connections from before it may be dead even
+//! if the probe's is not, so the watches are reopened on a new one when it ends.
 
 use std::time::Duration;
 
@@ -13,6 +16,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use crate::client::Client;
 use crate::clock::Clock;
+use crate::cluster::Connection;
 use crate::latest::Latest;
 use crate::model::WallTime;
 
@@ -21,6 +25,14 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(30);
 /// What has not been confirmed for this long is stale. It is longer than a routine reconnect of a watch plus
 /// [`PROBE_INTERVAL`].
 const STALE_AFTER: Duration = Duration::from_secs(6);
+
+/// The connections of the two clients in a [`Client`]. The default belongs to no client, which suits one in the same
+/// process as its server.
+#[derive(Default)]
+pub(crate) struct Connections {
+    pub(crate) requests: Connection,
+    pub(crate) watches: Connection,
+}
 
 /// One moment, by both clocks.
 #[derive(Clone, Copy)]
@@ -53,6 +65,15 @@ pub(super) enum Watches {
     /// They have failed and none is open, as when the API server has lost etcd.
     Down,
     Up,
+}
+
+/// How a probe is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Route {
+    /// Like any other single request.
+    Usual,
+    /// An additional probe during a gap. It shows that the server is back while the usual connection is still dead.
+    NewConnection,
 }
 
 /// The response to a probe.
@@ -112,38 +133,67 @@ impl Contact {
         (after.outage_signs == signs_before).then_some(result)
     }
 
-    /// Keeps probing, and calls `on_response` after each response. A probe does not wait for the one before it, so a
-    /// server that is only slow still responds once in each interval.
-    pub(super) async fn probe(&self, client: &Client, on_response: impl Fn() -> Watches) {
+    /// Keeps probing, and tells `on_response` of each response and whether it ends a gap. A probe does not wait for
+    /// the one before it, so a server that is only slow still responds once in each interval.
+    pub(super) async fn probe(
+        &self,
+        client: &Client,
+        connections: &Connections,
+        on_response: impl Fn(bool) -> Watches,
+    ) {
         let mut ticks = interval(PROBE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut in_flight = FuturesUnordered::new();
         loop {
             tokio::select! {
                 biased;
-                Some(result) = in_flight.next() => {
-                    let is_outage = match result {
-                        Ok(Some(reply)) => {
+                Some((route, reply)) = in_flight.next() => {
+                    let is_outage = match reply {
+                        Some(reply) => {
                             let ends_gap = self.on_reply(&reply);
-                            on_response() == Watches::Down || ends_gap
+                            if ends_gap {
+                                self.replace_connections(connections, route);
+                            }
+                            on_response(ends_gap) == Watches::Down || ends_gap
                         }
-                        Ok(None) | Err(_) => true,
+                        None => true,
                     };
                     self.state.update(|state| {
                         state.probes += 1;
                         state.outage_signs += u64::from(is_outage);
                     });
                 }
-                _ = ticks.tick() => in_flight.push(timeout(PROBE_TIMEOUT, self.send_probe(client))),
+                _ = ticks.tick() => {
+                    if self.is_in_gap() && !in_flight.is_empty() {
+                        // This interrupts no watch. It only makes their client open a connection for its next request.
+                        connections.watches.reconnect(self.clock.mono());
+                        in_flight.push(self.send_probe(client, Route::NewConnection));
+                    }
+                    in_flight.push(self.send_probe(client, Route::Usual));
+                }
             }
         }
     }
 
+    /// Gives up the connections that may be dead, after a probe on `route` has ended a gap.
+    fn replace_connections(&self, connections: &Connections, route: Route) {
+        connections.watches.reconnect(self.clock.mono());
+        // The usual connection stays if it was only slow, because the handshake of another would cause the next gap.
+        if route == Route::NewConnection {
+            connections.requests.reconnect(self.clock.mono());
+        }
+    }
+
+    async fn send_probe(&self, client: &Client, route: Route) -> (Route, Option<Reply>) {
+        let client = if route == Route::Usual { &client.kube } else { &client.streams };
+        (route, timeout(PROBE_TIMEOUT, self.get_version(client)).await.ok().flatten())
+    }
+
     /// A 4xx status counts as a response. A success that is not JSON comes from a proxy, such as a captive portal.
-    async fn send_probe(&self, client: &Client) -> Option<Reply> {
+    async fn get_version(&self, client: &kube::Client) -> Option<Reply> {
         let sent = self.clock.wall();
         let request = Request::get("/version").body(Vec::new().into()).ok()?;
-        let (head, body) = client.kube.send(request).await.ok()?.into_parts();
+        let (head, body) = client.send(request).await.ok()?.into_parts();
         // Over HTTP/1.1, an unread body would close the connection.
         body.collect_bytes().await.ok()?;
         let header = |name| head.headers.get(name)?.to_str().ok();

@@ -2,12 +2,16 @@
 //! store was last known to be current. The dashboard uses that time to warn that a page is stale.
 
 use prometheus_client::registry::Registry;
+use tokio::time::Instant;
 
 use super::DashboardOptions;
 use super::contact::{Contact, Moment};
 use super::tasks::Tasks;
 use crate::api::DecodeError;
-use crate::cluster::{Cached, Change, Phase, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions, Store};
+use crate::clock::Clock;
+use crate::cluster::{
+    Cached, Change, Connection, Phase, Reflector, ReflectorHealth, ReflectorMetrics, ReflectorOptions, Store,
+};
 use crate::latest::Latest;
 use crate::model::WallTime;
 
@@ -43,6 +47,11 @@ pub(super) struct Feed<T> {
     /// When the store was last known to be current.
     confirmed: Latest<Moment>,
     contact: Contact,
+    clock: Clock,
+    /// Interrupts this reflector alone, so that another can finish its list.
+    connection: Connection,
+    /// When the watch was last told to reopen.
+    reopened: Latest<Option<Instant>>,
 }
 
 impl<T: Cached> Feed<T> {
@@ -67,15 +76,33 @@ impl<T: Cached> Feed<T> {
             },
             &ReflectorMetrics::register(&mut Registry::default()),
         );
-        let feed = Self { store: reflector.store(), health: reflector.health(), confirmed, contact: contact.clone() };
+        let connection = Connection::default();
+        let reflector = reflector.on_connection(connection.clone());
+        let feed = Self {
+            store: reflector.store(),
+            health: reflector.health(),
+            confirmed,
+            contact: contact.clone(),
+            clock: options.clock.clone(),
+            connection,
+            reopened: Latest::new(None),
+        };
         tasks.spawn(reflector.run(tasks.stop.clone()));
         feed
     }
 
     /// Records that the API server has just responded to a probe. If the watch is open, the absence of watch events
-    /// then means that the store is current.
-    pub(super) fn on_contact(&self) {
-        if self.health.report().phase == Phase::Watching {
+    /// then means that the store is current. After a gap, that holds only once the watch has been reopened.
+    pub(super) fn on_contact(&self, ends_gap: bool) {
+        let report = self.health.report();
+        if ends_gap {
+            // A list would have to begin again, and has its own timeouts.
+            if report.phase != Phase::Listing {
+                let now = self.clock.mono();
+                self.reopened.set(Some(now));
+                self.connection.reconnect(now);
+            }
+        } else if report.phase == Phase::Watching && self.reopened.get() < Some(report.last_progress) {
             self.confirmed.set(self.contact.moment());
         }
     }

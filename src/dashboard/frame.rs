@@ -171,7 +171,10 @@ fn no_leader_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice>
 }
 
 fn stale_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice> {
-    let states = views.iter().filter(|view| view.cronjobs.is_readable()).flat_map(|view| [&view.cronjobs, &view.jobs]);
+    let states = views
+        .iter()
+        .filter(|view| view.cronjobs.is_readable())
+        .flat_map(|view| [&view.cronjobs, &view.jobs, &view.calendars]);
     let (since, error) = states
         .filter_map(|state| if let FeedState::Stale { since, error } = state { Some((since, error)) } else { None })
         .min()?;

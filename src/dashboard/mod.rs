@@ -4,8 +4,8 @@
 //!
 //! Begin with [`Dashboard`], which binds the port and starts the background tasks. `routes` maps the URLs to the two
 //! pages, `overview` and `detail`, whose askama templates are in `templates/`. The pages read CronJobs and Jobs from
-//! `cache`, and Pods and Events from `evidence`. `guard` and `token` restrict access. The script `assets/live.js`
-//! fetches the open page again every few seconds.
+//! `cache`, and Pods and Events from `evidence`. `contact` probes the API server. `guard` and `token` restrict access.
+//! The script `assets/live.js` fetches the open page again every few seconds.
 
 mod app;
 mod cache;
@@ -38,6 +38,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use self::app::App;
+pub(crate) use self::contact::Connections;
 use self::tasks::Tasks;
 use self::token::Token;
 use crate::api::wire;
@@ -74,6 +75,7 @@ pub(crate) struct Dashboard {
     listener: TcpListener,
     address: SocketAddr,
     token: Token,
+    connections: Connections,
 }
 
 impl Dashboard {
@@ -85,7 +87,13 @@ impl Dashboard {
         let listener = TcpListener::bind(&*addresses)
             .await
             .with_context(|| format!("cannot listen on port {} of 127.0.0.1", ports.first().unwrap_or(&0)))?;
-        Ok(Self { options, flavors, address: listener.local_addr()?, listener, token: Token::random()? })
+        let (address, connections) = (listener.local_addr()?, Connections::default());
+        Ok(Self { options, flavors, address, listener, token: Token::random()?, connections })
+    }
+
+    /// Lets it replace the `connections` of its client after a loss of the network.
+    pub(crate) fn on_connections(self, connections: Connections) -> Self {
+        Self { connections, ..self }
     }
 
     pub(crate) fn url(&self) -> String {
@@ -102,9 +110,10 @@ impl Dashboard {
         let tasks = Tasks::new(stop);
         let app = Arc::new(App::start(self.options, self.token, &self.flavors, &tasks));
         tasks.spawn(axum::serve(self.listener, routes::router(app.clone())).into_future());
+        let connections = self.connections;
         tasks.spawn(async move {
             let App { cache, contact, options, .. } = &*app;
-            let probe = contact.probe(&options.client, || cache.on_contact());
+            let probe = contact.probe(&options.client, &connections, |ends_gap| cache.on_contact(ends_gap));
             futures::join!(probe, cache.poll_leader(options), cache.poll_links(options))
         });
         tasks.wait().await;

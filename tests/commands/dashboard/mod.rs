@@ -5,6 +5,7 @@ pub(crate) mod cluster;
 mod command;
 mod coordination;
 mod history;
+mod network;
 mod outages;
 mod pages;
 pub(crate) mod pods;

@@ -3,9 +3,13 @@
 use std::time::Duration;
 
 use cronjob_controller::sandbox::faults::Fault;
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
 
 use crate::dashboard::cluster::Cluster;
-use crate::dashboard::served::{assert_shows, between};
+use crate::dashboard::network::Network;
+use crate::dashboard::served::{Served, assert_shows, between};
+use crate::support::controlplane::{ControlPlane, Options};
 
 const EXPORT: &str = "/cronjobs/batch/shop/export";
 
@@ -56,4 +60,120 @@ async fn pods_and_events_that_cannot_be_read_are_not_said_to_be_gone() {
         assert!(!page.contains(claim), "{claim}");
     }
     served.get_as(&format!("{EXPORT}/logs?job={job}&log=export-b/work/0"), &served.token, 502).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_dropped_traffic_the_page_is_stale_until_it_has_the_changes() {
+    let cluster = Cluster::start().await;
+    let network = Network::to(&cluster.address).await;
+    let served = cluster.dashboard(&["-A", &format!("--server=http://127.0.0.1:{}", network.port)]).synced().await;
+    network.drop_traffic();
+    cluster.add("shop", "meanwhile", json!({})).await;
+    served.until("/", 200, ">Stale<").await;
+    network.restore(true);
+    assert_shows(&served.until("/", 200, ">Connected<").await, &["<b>meanwhile</b>"]);
+}
+
+/// A dashboard that reaches a real API server through a [`Network`]. The audit log shows its requests.
+struct Remote {
+    served: Served,
+    network: Network,
+    plane: ControlPlane,
+    audit_log: NamedTempFile,
+}
+
+/// The dashboard's requests so far.
+#[derive(Clone, Copy, Debug, Default)]
+struct Requests {
+    probes: usize,
+    /// The full lists of CronJobs, streamed or in pages.
+    lists: usize,
+    /// The watches of CronJobs.
+    watches: usize,
+}
+
+impl Remote {
+    async fn start() -> Self {
+        let (policy, audit_log) = (NamedTempFile::new().unwrap(), NamedTempFile::new().unwrap());
+        let rule = json!({"level": "Metadata", "users": ["ada"]});
+        let text = json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule]}).to_string();
+        std::fs::write(&policy, text).unwrap();
+        let mut options = Options::without_accounts();
+        options.apiserver.push(format!("--audit-policy-file={}", policy.path().display()));
+        options.apiserver.push(format!("--audit-log-path={}", audit_log.path().display()));
+        let plane = ControlPlane::start(options).await;
+        let network = Network::to(plane.server.trim_start_matches("https://")).await;
+        let server = format!("--server=https://127.0.0.1:{}", network.port);
+        let served = Served::start(&plane.kubeconfig("ada", "ada", Some("system:masters")), &[&server]).synced().await;
+        Self { served, network, plane, audit_log }
+    }
+
+    fn create(&self, name: &str) {
+        self.plane.kubectl_ok(&["create", "cronjob", name, "--image=busybox", "--schedule=@yearly"]);
+    }
+
+    fn requests(&self) -> Requests {
+        let mut requests = Requests::default();
+        for line in std::fs::read_to_string(&self.audit_log).unwrap().lines() {
+            let event: Value = serde_json::from_str(line).unwrap_or_default();
+            let (Some(uri), true) = (event["requestURI"].as_str(), event["stage"] == "RequestReceived") else {
+                continue;
+            };
+            requests.probes += usize::from(uri == "/version");
+            if event["objectRef"]["resource"] == "cronjobs" {
+                requests.lists += usize::from(uri.contains("sendInitialEvents") || uri.contains("limit=500"));
+                requests.watches += usize::from(event["verb"] == "watch");
+            }
+        }
+        requests
+    }
+
+    /// Returns the statuses that the page shows during this many probes, without repetitions.
+    async fn statuses_during(&self, probes: usize) -> Vec<&'static str> {
+        let (end, mut statuses) = (self.requests().probes + probes, Vec::new());
+        while self.requests().probes < end {
+            let is_connected = self.served.get("/", 200).await.contains(">Connected<");
+            statuses.push(if is_connected { "Connected" } else { "Stale" });
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        statuses.dedup();
+        statuses
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
+async fn the_watches_resume_on_a_new_connection_after_dropped_traffic_on_a_real_api_server() {
+    let remote = Remote::start().await;
+    assert_eq!(remote.statuses_during(2).await, ["Connected"]);
+    let (before, connections) = (remote.requests(), remote.network.connections());
+    assert_eq!(remote.statuses_during(4).await, ["Connected"]);
+    assert_eq!((remote.requests().watches, remote.network.connections()), (before.watches, connections));
+
+    for (name, resets) in [("with-resets", true), ("without-resets", false)] {
+        remote.network.drop_traffic();
+        remote.create(name);
+        remote.served.until("/", 200, ">Stale<").await;
+        remote.network.restore(resets);
+        assert_shows(&remote.served.until("/", 200, ">Connected<").await, &[name]);
+    }
+    let after = remote.requests();
+    assert_eq!((after.lists, after.watches), (before.lists, before.watches + 2));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
+async fn a_slow_real_api_server_causes_no_list_and_no_flapping() {
+    let remote = Remote::start().await;
+    assert_eq!(remote.statuses_during(2).await, ["Connected"]);
+    let before = remote.requests();
+    // The first slow response cannot be told from the end of an outage, so the watches are reopened once.
+    remote.network.delay(Duration::from_secs(7));
+    remote.served.until("/", 200, ">Stale<").await;
+    remote.served.until("/", 200, ">Connected<").await;
+    remote.create("meanwhile");
+    assert_eq!(remote.statuses_during(10).await, ["Connected"]);
+    remote.served.until("/", 200, "<b>meanwhile</b>").await;
+    let after = remote.requests();
+    assert_eq!((after.lists, after.watches), (before.lists, before.watches + 1));
 }

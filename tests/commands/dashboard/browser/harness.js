@@ -77,6 +77,19 @@ export async function open(t, url, options = {}) {
 }
 
 /**
+ * @param {string} name A CronJob in the namespace `bulk`.
+ * @returns {Promise<void>}
+ */
+export async function suspend(name) {
+  const response = await fetch(`${setup.api}/apis/batch/v1/namespaces/bulk/cronjobs/${name}`, {
+    method: "PATCH",
+    headers: { "content-type": "application/merge-patch+json" },
+    body: JSON.stringify({ spec: { suspend: true } }),
+  });
+  assert.equal(response.status, 200);
+}
+
+/**
  * Makes the page at `url` load its log with every update, as it does while the container runs.
  * @param {Page} page
  * @param {string} url

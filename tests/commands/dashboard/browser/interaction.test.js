@@ -1,19 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { open, serve, setup } from "./harness.js";
-
-/**
- * @param {string} name A CronJob in the namespace `bulk`.
- * @returns {Promise<void>}
- */
-async function suspend(name) {
-  const response = await fetch(`${setup.api}/apis/batch/v1/namespaces/bulk/cronjobs/${name}`, {
-    method: "PATCH",
-    headers: { "content-type": "application/merge-patch+json" },
-    body: JSON.stringify({ spec: { suspend: true } }),
-  });
-  assert.equal(response.status, 200);
-}
+import { open, serve, suspend } from "./harness.js";
 
 test("the keyboard leads from a search to a CronJob and back", async (t) => {
   const { url } = await serve(t);

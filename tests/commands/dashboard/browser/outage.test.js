@@ -2,21 +2,25 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
-import { inspect, open, serve, setup, showContainersAsRunning } from "./harness.js";
+import { inspect, open, serve, setup, showContainersAsRunning, suspend } from "./harness.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { AddressInfo, Socket } from "node:net" */
 
 /**
- * A TCP proxy for the API server at `api`. After `refuse` it closes every connection.
+ * A TCP proxy for the API server at `api`. After `refuse` it closes every connection. After `drop` it carries
+ * nothing. `restore` carries new connections again, and closes the old ones on which the client has sent meanwhile.
  * @param {TestContext} t
  * @param {string} api
- * @returns {Promise<{ flags: string[], refuse: () => void }>}
+ * @returns {Promise<{ flags: string[], refuse: () => void, drop: () => void, restore: () => void }>}
  */
 async function proxy(t, api) {
   /** @type {Socket[]} */
   const sockets = [];
+  /** @type {Socket[]} */
+  const clients = [];
   let isRefusing = false;
+  let isDropping = false;
   const server = createServer((client) => {
     if (isRefusing) {
       client.destroy();
@@ -24,11 +28,20 @@ async function proxy(t, api) {
     }
     const upstream = connect(Number(new URL(api).port), "127.0.0.1");
     for (const socket of [client, upstream]) sockets.push(socket.on("error", () => socket.destroy()));
-    client.pipe(upstream).pipe(client);
+    clients.push(client);
+    if (!isDropping) client.pipe(upstream).pipe(client);
   });
   const refuse = () => {
     isRefusing = true;
     for (const socket of sockets) socket.destroy();
+  };
+  const drop = () => {
+    isDropping = true;
+    for (const socket of sockets) socket.unpipe();
+  };
+  const restore = () => {
+    isDropping = false;
+    for (const client of clients) client.once("data", () => client.destroy()).resume();
   };
   t.after(() => {
     refuse();
@@ -36,7 +49,7 @@ async function proxy(t, api) {
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = /** @type {AddressInfo} */ (server.address());
-  return { flags: ["-A", `--server=http://127.0.0.1:${port}`], refuse };
+  return { flags: ["-A", `--server=http://127.0.0.1:${port}`], refuse, drop, restore };
 }
 
 test("an outage keeps the attempts and the log beside one notice", async (t) => {
@@ -68,4 +81,16 @@ test("Stale is in view at every width, wherever the page is scrolled to", async 
     const box = await page.locator("#status").boundingBox();
     assert.ok(box && box.y >= 0 && box.y + box.height <= 400, `${width}px`);
   }
+});
+
+test("after dropped traffic, Connected comes with the changes that were missed", async (t) => {
+  const network = await proxy(t, setup.api);
+  const page = await open(t, `${(await serve(t, { flags: network.flags })).url}?q=batch-42`);
+  await page.locator("table").waitFor();
+  network.drop();
+  await suspend("batch-42");
+  await page.getByText("Stale since").waitFor();
+  network.restore();
+  await page.getByText("Connected", { exact: true }).waitFor();
+  assert.equal(await page.locator(".badge").innerText(), "Suspended");
 });
