@@ -8,11 +8,12 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use super::DashboardOptions;
+use super::contact::{Contact, Watches};
 use super::feed::{Feed, FeedState};
 use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
 use crate::client::{Leader, find_leader};
-use crate::cluster::Cached;
+use crate::cluster::{Cached, Phase};
 use crate::mask::Mask;
 use crate::model::{Adoption, Flavor, JobObject, ObjectKey, WallTime};
 use crate::plan::{CALENDAR_LABEL, Calendar};
@@ -20,11 +21,11 @@ use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Links, read_settings};
 use crate::util::lock::Mutex;
 use crate::util::percent;
 
-const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);
 const LINKS_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) struct Cache {
+    contact: Contact,
     partitions: Vec<Partition>,
     /// The state of the controller's Lease, or `None` while it cannot be read.
     leader: Mutex<Option<Leader>>,
@@ -56,13 +57,13 @@ pub(super) struct PartitionView<'a> {
     partition: &'a Partition,
     pub(super) cronjobs: FeedState,
     pub(super) jobs: FeedState,
-    calendars: FeedState,
+    pub(super) calendars: FeedState,
     leader: Option<Leader>,
     present: AsOf,
 }
 
 impl Cache {
-    pub(super) fn start(options: &DashboardOptions, flavors: &[Flavor], tasks: &Tasks) -> Self {
+    pub(super) fn start(options: &DashboardOptions, contact: &Contact, flavors: &[Flavor], tasks: &Tasks) -> Self {
         let selector = options
             .selector
             .as_ref()
@@ -72,20 +73,23 @@ impl Cache {
         for namespace in options.scope.namespaces.iter().map(Option::as_deref) {
             let scope = namespace.map(|name| format!("/namespaces/{}", percent::encode(name))).unwrap_or_default();
             let path = format!("/api/v1{scope}/configmaps?labelSelector={CALENDAR_LABEL}%3Dtrue");
-            let calendars = Arc::new(Feed::start(options, tasks, &path, decode_calendar));
+            let calendars = Arc::new(Feed::start(options, contact, tasks, &path, decode_calendar));
             for &flavor in flavors {
                 let cronjobs = wire(flavor).cronjobs_path(namespace) + &selector;
                 let jobs = wire(flavor).jobs_path(namespace);
                 partitions.push(Partition {
                     flavor,
                     namespace: namespace.map(str::to_owned),
-                    cronjobs: Feed::start(options, tasks, &cronjobs, move |text| CronJobRecord::decode(flavor, text)),
-                    jobs: Feed::start(options, tasks, &jobs, move |text| JobObject::decode(flavor, text)),
+                    cronjobs: Feed::start(options, contact, tasks, &cronjobs, move |text| {
+                        CronJobRecord::decode(flavor, text)
+                    }),
+                    jobs: Feed::start(options, contact, tasks, &jobs, move |text| JobObject::decode(flavor, text)),
                     calendars: calendars.clone(),
                 });
             }
         }
         Self {
+            contact: contact.clone(),
             partitions,
             leader: Mutex::default(),
             links: Mutex::new(Ok(Links::default())),
@@ -93,29 +97,30 @@ impl Cache {
         }
     }
 
-    /// Keeps checking that the API server responds; a 4xx status counts as a response. The watches cannot show that,
-    /// because after a loss of the network they look open for much longer.
-    pub(super) async fn probe(&self, options: &DashboardOptions) {
-        loop {
-            let response = options.client.get("/version").await;
-            if response.err().is_none_or(|failure| matches!(failure.code, 400..500)) {
-                let now = options.now();
-                for partition in &self.partitions {
-                    partition.cronjobs.on_contact(now);
-                    partition.jobs.on_contact(now);
-                    partition.calendars.on_contact(now);
-                }
-            }
-            tokio::time::sleep(PROBE_INTERVAL).await;
+    /// Records that the API server has just responded to a probe.
+    pub(super) fn on_contact(&self, ends_gap: bool) -> Watches {
+        for partition in &self.partitions {
+            partition.cronjobs.on_contact(ends_gap);
+            partition.jobs.on_contact(ends_gap);
+            partition.calendars.on_contact(ends_gap);
         }
+        let mut phases = Vec::new();
+        for Partition { cronjobs, .. } in &self.partitions {
+            if cronjobs.state().is_readable() {
+                phases.push(cronjobs.phase());
+            }
+        }
+        if phases.contains(&Phase::Pausing) && !phases.contains(&Phase::Watching) { Watches::Down } else { Watches::Up }
     }
 
     /// Keeps `leader` up to date. It polls instead of watching, because the Lease may have to be searched for.
     pub(super) async fn poll_leader(&self, options: &DashboardOptions) {
         let DashboardOptions { client, scope, lease, .. } = options;
         loop {
-            let leader = find_leader(client, scope, lease.as_ref(), options.now()).await;
-            *self.leader() = leader.ok();
+            let read = find_leader(client, scope, lease.as_ref(), self.contact.now());
+            if let Some(leader) = self.contact.unless_outage(read, Result::is_err).await {
+                *self.leader() = leader.ok();
+            }
             tokio::time::sleep(LEASE_INTERVAL).await;
         }
     }
@@ -124,14 +129,16 @@ impl Cache {
     /// controller's ConfigMap.
     pub(super) async fn poll_links(&self, options: &DashboardOptions) {
         loop {
-            match read_settings(&options.client, options.lease.as_ref()).await {
-                Ok(settings) => {
-                    let unread = settings.unread_patterns(&options.client, &options.scope, options.now()).await;
+            let read = read_settings(&options.client, options.lease.as_ref());
+            match self.contact.unless_outage(read, Result::is_err).await {
+                None => {}
+                Some(Ok(settings)) => {
+                    let unread = settings.unread_patterns(&options.client, &options.scope, self.contact.now()).await;
                     let mistake = settings.mistake();
                     *self.patterns() = Patterns { mask: Some(settings.mask), warning: unread.or(mistake.clone()) };
                     *self.links() = mistake.map_or(Ok(settings.links), Err);
                 }
-                Err(error) => {
+                Some(Err(error)) => {
                     self.patterns().warning = Some(format!("{error:#}"));
                     *self.links() = Err(format!("{error:#}"));
                 }
@@ -154,9 +161,9 @@ impl Cache {
 
     pub(super) fn views<'a>(&'a self, options: &DashboardOptions) -> Vec<PartitionView<'a>> {
         let view = |partition: &'a Partition| {
-            let (cronjobs, jobs) = (partition.cronjobs.state(options), partition.jobs.state(options));
-            let calendars = partition.calendars.state(options);
-            let present = AsOf { now: options.now(), local: options.local };
+            let (cronjobs, jobs) = (partition.cronjobs.state(), partition.jobs.state());
+            let calendars = partition.calendars.state();
+            let present = AsOf { now: self.contact.now(), local: options.local };
             PartitionView { partition, cronjobs, jobs, calendars, leader: self.leader().clone(), present }
         };
         self.partitions.iter().map(view).collect()
@@ -186,7 +193,7 @@ impl PartitionView<'_> {
     }
 
     fn stale_since(&self) -> Option<WallTime> {
-        self.cronjobs.stale_since().into_iter().chain(self.jobs.stale_since()).min()
+        [&self.cronjobs, &self.jobs, &self.calendars].into_iter().filter_map(FeedState::stale_since).min()
     }
 
     /// The time and the default time zone with which to evaluate this CronJob. See [`known_until`].

@@ -7,6 +7,7 @@ use axum::response::Response;
 use http::StatusCode;
 
 use super::DashboardOptions;
+use super::app::App;
 use super::cache::PartitionView;
 use super::feed::FeedState;
 use super::html::{Times, grouped, respond};
@@ -24,6 +25,8 @@ pub(super) struct Frame {
     pub(super) times: Times,
     pub(super) status: CacheStatus,
     pub(super) notices: Vec<Notice>,
+    /// The URL of the link "All CronJobs".
+    pub(super) home: String,
 }
 
 /// The combined state of all watches.
@@ -58,8 +61,8 @@ struct Message<'a> {
 }
 
 impl Frame {
-    pub(super) fn new(options: &DashboardOptions, views: &[PartitionView<'_>], zone: Zone) -> Self {
-        let times = Times { now: options.now(), zone };
+    pub(super) fn new(app: &App, views: &[PartitionView<'_>], zone: Zone) -> Self {
+        let times = Times { now: app.contact.now(), zone };
         let notices = no_leader_notice(views, times)
             .into_iter()
             .chain(stale_notice(views, times))
@@ -67,11 +70,12 @@ impl Frame {
             .chain(undecodable_notice(views))
             .collect();
         Self {
-            cluster: options.cluster.clone(),
-            scope: describe_scope(options),
+            cluster: app.options.cluster.clone(),
+            scope: describe_scope(&app.options),
             times,
             status: CacheStatus::of(views),
             notices,
+            home: "/".to_owned(),
         }
     }
 
@@ -128,6 +132,10 @@ impl CacheStatus {
         }
     }
 
+    pub(super) fn is_stale(self) -> bool {
+        self == Self::Stale
+    }
+
     pub(super) fn is_loading(self) -> bool {
         matches!(self, Self::Loading { .. })
     }
@@ -163,7 +171,10 @@ fn no_leader_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice>
 }
 
 fn stale_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice> {
-    let states = views.iter().filter(|view| view.cronjobs.is_readable()).flat_map(|view| [&view.cronjobs, &view.jobs]);
+    let states = views
+        .iter()
+        .filter(|view| view.cronjobs.is_readable())
+        .flat_map(|view| [&view.cronjobs, &view.jobs, &view.calendars]);
     let (since, error) = states
         .filter_map(|state| if let FeedState::Stale { since, error } = state { Some((since, error)) } else { None })
         .min()?;

@@ -20,7 +20,7 @@ use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
 use crate::query::{
-    AsOf, CauseGroup, CronJobSnapshot, CronJobSummary, Evidence, PastDays, group_by_cause, starts_per_minute, text,
+    AsOf, CauseGroup, CronJobSnapshot, CronJobSummary, Evidence, PastDays, Run, group_by_cause, starts_per_minute, text,
 };
 use crate::schedule::Zone;
 
@@ -71,7 +71,7 @@ struct HealthCount {
 
 pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token: bool) -> Response {
     let (views, local) = (app.cache.views(&app.options), app.options.local);
-    let mut frame = Frame::new(&app.options, &views, filter.zone.unwrap_or(local));
+    let mut frame = Frame::new(app, &views, filter.zone.unwrap_or(local));
     if let Some(placeholder) = frame.placeholder() {
         return placeholder;
     }
@@ -91,24 +91,28 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
         return frame.message(StatusCode::OK, "No CronJobs", &text);
     }
 
-    for failure in &evidence.failures {
-        frame.notices.push(Notice { title: "Causes may be missing.".to_owned(), text: failure.clone(), error: None });
+    // In an outage nothing is read, whatever the namespaces, and the notice of the outage says so.
+    if !frame.status.is_stale() {
+        let title = "Causes may be missing.";
+        for failure in &evidence.failures {
+            frame.notices.push(Notice { title: title.to_owned(), text: failure.clone(), error: None });
+        }
+        frame.notices.extend(age_notice(app.evidence.overview_interval()));
     }
-    frame.notices.extend(age_notice(app.evidence.overview_interval()));
     let patterns = app.cache.patterns().clone();
     if has_token && let Some(text) = patterns.warning.filter(|_| all.iter().any(|row| row.summary.problem.is_some())) {
         frame.notices.push(Notice { title: "Masking:".to_owned(), text, error: None });
     }
     if has_token && let Some(mask) = patterns.mask {
         let problems = all.iter_mut().filter_map(|row| row.summary.problem.as_mut()).collect();
-        app.evidence.add_outputs(&app.options, mask, problems);
+        app.evidence.add_outputs(app, mask, problems);
     }
 
     // The user selects a minute in the chart and a health state in the counts. Each of the two ignores its own filter,
     // so that it keeps showing the other choices.
     let as_of = AsOf { now: frame.times.now, local };
     let mut rows: Vec<_> = {
-        let is_found = filter.matcher();
+        let is_found = filter.matcher(has_token);
         all.iter().filter(|row| is_found(&row.summary)).collect()
     };
     let has_health = |row: &Row| filter.health.is_none_or(|health| health.matches(row.summary.health));
@@ -221,6 +225,10 @@ impl Overview<'_> {
     /// The URL that filters by the minute `at`, or that clears this filter if the minute is selected already.
     fn minute_link(&self, at: &WallTime) -> String {
         self.filter.link(|next| next.minute = (!self.is_minute(at)).then_some(*at))
+    }
+
+    fn run_link(&self, path: &str, run: &Run) -> String {
+        self.filter.append_to(format!("{path}{}", run.link()))
     }
 
     fn clear_link(&self) -> String {

@@ -11,7 +11,7 @@ import { chromium } from "playwright-core";
 /** @import { TestContext } from "node:test" */
 /** @import { BrowserContextOptions, Page } from "playwright-core" */
 
-/** @type {Record<"chromium" | "binary" | "api" | "kubeconfig" | "restricted" | "failures" | "stale", string>} */
+/** @type {Record<"chromium" | "binary" | "api" | "kubeconfig" | "restricted" | "failures" | "failuresApi" | "stale", string>} */
 export const setup = JSON.parse(
   process.env.DASHBOARD_SETUP ?? assert.fail("run: cargo test --test commands chromium:: -- --ignored"),
 );
@@ -74,6 +74,33 @@ export async function open(t, url, options = {}) {
   });
   await page.goto(url);
   return page;
+}
+
+/**
+ * @param {string} name A CronJob in the namespace `bulk`.
+ * @returns {Promise<void>}
+ */
+export async function suspend(name) {
+  const response = await fetch(`${setup.api}/apis/batch/v1/namespaces/bulk/cronjobs/${name}`, {
+    method: "PATCH",
+    headers: { "content-type": "application/merge-patch+json" },
+    body: JSON.stringify({ spec: { suspend: true } }),
+  });
+  assert.equal(response.status, 200);
+}
+
+/**
+ * Makes the page at `url` load its log with every update, as it does while the container runs.
+ * @param {Page} page
+ * @param {string} url
+ * @returns {Promise<void>}
+ */
+export async function showContainersAsRunning(page, url) {
+  await page.route(url, async (route) => {
+    const response = await route.fetch();
+    const body = (await response.text()).replaceAll('data-running="false"', 'data-running="true"');
+    await route.fulfill({ response, body });
+  });
 }
 
 /**

@@ -1,19 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { open, serve, setup } from "./harness.js";
-
-/**
- * @param {string} name A CronJob in the namespace `bulk`.
- * @returns {Promise<void>}
- */
-async function suspend(name) {
-  const response = await fetch(`${setup.api}/apis/batch/v1/namespaces/bulk/cronjobs/${name}`, {
-    method: "PATCH",
-    headers: { "content-type": "application/merge-patch+json" },
-    body: JSON.stringify({ spec: { suspend: true } }),
-  });
-  assert.equal(response.status, 200);
-}
+import { open, serve, suspend } from "./harness.js";
 
 test("the keyboard leads from a search to a CronJob and back", async (t) => {
   const { url } = await serve(t);
@@ -26,9 +13,20 @@ test("the keyboard leads from a search to a CronJob and back", async (t) => {
   await page.getByText("1–4 of 4").waitFor();
   assert.equal(page.url(), `${url}?q=shop%2F&sort=name`);
   for (const key of ["ArrowDown", "j", "j", "k", "Enter"]) await page.keyboard.press(key);
-  await page.waitForURL("**/shop/backup");
+  await page.waitForURL(/shop\/backup/);
   await page.goBack();
   assert.equal(await page.getByRole("searchbox").inputValue(), "shop/");
+});
+
+test("All CronJobs leads back to the same filters and zone", async (t) => {
+  const overview = `${(await serve(t)).url}?namespace=shop&tz=Asia%2FTokyo&health=unhealthy`;
+  const page = await open(t, overview);
+  await page.getByRole("link", { name: "shop/backup" }).click();
+  await page.locator("#runs [data-row]").last().click();
+  await page.getByRole("link", { name: "Explain the newest run" }).click();
+  await page.getByRole("link", { name: "All CronJobs" }).click();
+  await page.getByRole("searchbox").waitFor();
+  assert.equal(page.url(), overview);
 });
 
 test("an update that moves a row keeps its focus and its selection", async (t) => {
@@ -41,6 +39,21 @@ test("an update that moves a row keeps its focus and its selection", async (t) =
   assert.equal(await page.locator(":focus").innerText(), "bulk/batch-03");
   assert.equal(await page.evaluate(() => String(getSelection())), "batch-03");
   assert.equal(await page.locator("[data-row]").count(), 50);
+});
+
+test("the page says that it is not updating while selected text is held back", async (t) => {
+  const page = await open(t, `${(await serve(t)).url}?q=batch-41`);
+  await page.locator(".badge").selectText();
+  await suspend("batch-41");
+  await page.locator(".badge.idle").waitFor();
+  assert.equal(await page.locator(".badge").innerText(), "Healthy");
+  assert.equal(await page.locator("#status").innerText(), "Not updating selected text");
+  await page.evaluate(() => getSelection()?.selectAllChildren(document.body));
+  await page.waitForResponse(/batch-41/);
+  assert.equal(await page.locator("#status").innerText(), "Not updating selected text");
+  await page.evaluate(() => getSelection()?.removeAllRanges());
+  await page.locator(".badge", { hasText: "Suspended" }).waitFor();
+  assert.equal(await page.locator("#status").innerText(), "Connected");
 });
 
 test("an update above the viewport does not move what is in it", async (t) => {

@@ -8,6 +8,7 @@ for (const [name, path, text] of [
   ["failing", "cronjobs/batch/shop/backup", "The disk is full"],
   ["overdue", "cronjobs/batch/shop/report", "inferred"],
   ["invalid", "cronjobs/batch/ml/markup", '<img src=x onerror="alert(1)">\\u202e'],
+  ["unknown-job", "cronjobs/batch/shop/backup?job=backup-1", "No run with the Job backup-1"],
   ["not-found", "cronjobs/batch/shop/gone", "CronJob not found"],
 ]) {
   test(`the page "${name}" is accessible`, async (t) => {
@@ -51,4 +52,16 @@ test("a page reports that the command has stopped, and continues after a restart
   await serve(t, { port: new URL(url).port });
   await page.getByText("Connected", { exact: true }).waitFor();
   assert.ok(await page.locator("#stopped").isHidden());
+});
+
+test("unhealthy rows are in view without scrolling, on a laptop and on a phone", async (t) => {
+  const page = await open(t, (await serve(t)).url, { viewport: { width: 1280, height: 800 } });
+  await page.locator("table").waitFor();
+  const rowsInView = () =>
+    page
+      .locator("tbody tr")
+      .evaluateAll((rows) => rows.filter((row) => row.getBoundingClientRect().bottom <= innerHeight).length);
+  assert.ok((await rowsInView()) >= 8);
+  await page.setViewportSize({ width: 360, height: 720 });
+  assert.ok((await rowsInView()) >= 1);
 });
