@@ -24,6 +24,7 @@ use crate::query::{Controller, CronJobSnapshot, CronJobSummary, Explanation, Run
 
 const NEXT_RUNS: usize = 5;
 const MAX_RUNS: usize = 200;
+const MAX_OUTSTANDING_TIMES: usize = 31;
 
 /// The run that the URL selects, by its scheduled time or by the name of its Job.
 pub(super) struct RunSelection {
@@ -61,6 +62,8 @@ struct Detail<'a> {
     runs: &'a [Run],
     omitted_runs: usize,
     next: Vec<WallTime>,
+    /// The oldest outstanding times.
+    outstanding_times: Vec<WallTime>,
     /// The labels and values of the "Details" card.
     facts: Vec<(&'static str, String)>,
 }
@@ -127,6 +130,7 @@ pub(super) async fn page(
     let series = series(&snapshot, &runs);
     let figures = figures(&runs, &series, past);
     let (runs, omitted) = runs.split_at(runs.len().min(MAX_RUNS));
+    let outstanding = explanation.cron_job.outstanding.iter().flat_map(|outstanding| outstanding.0.times());
     let page = Detail {
         frame,
         path: cronjob_path(group, &explanation.cron_job),
@@ -147,6 +151,7 @@ pub(super) async fn page(
         runs,
         omitted_runs: omitted.len(),
         next: snapshot.starts(as_of).take(NEXT_RUNS).collect(),
+        outstanding_times: outstanding.take(MAX_OUTSTANDING_TIMES).collect(),
         facts: facts(&snapshot, &explanation.cron_job),
     };
     respond(StatusCode::OK, &page)

@@ -94,6 +94,8 @@ impl Run {
     pub(crate) const DELETED_STUCK: &str = "DeletedWhileStuck";
     /// The `reason` of another run that counts as failed because its Job was deleted before it finished.
     pub(crate) const DELETED_UNFINISHED: &str = "DeletedUnfinished";
+    /// The `reason` of a run of which only the outstanding time is known.
+    pub(crate) const OUTSTANDING: &str = "Outstanding";
 
     pub(crate) fn new(scheduled_time: WallTime, outcome: RunOutcome, source: RunSource) -> Self {
         Self {

@@ -115,6 +115,7 @@ impl Case {
             active: active.collect(),
             queue_moved: None,
             succeeded: None,
+            outstanding: &plan.outstanding(),
             is_ours: true,
             is_observed: false,
             has_other_times: false,

@@ -274,6 +274,7 @@ pub(crate) struct CronJobGauges {
     pub(crate) has_policy: bool,
     pub(crate) invalid_annotations: bool,
     pub(crate) consecutive_failures: u32,
+    pub(crate) outstanding_times: u32,
     pub(crate) blocked: Option<(WallTime, Reason)>,
     /// The pool or the upstream CronJob that it waits for.
     pub(crate) waits_for: Option<Arc<str>>,

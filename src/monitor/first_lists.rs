@@ -3,7 +3,7 @@
 //! Without those lists an OOM kill looks like `BackoffLimitExceeded`, and an image that cannot be pulled like `Forbid`.
 //! In a large cluster they take minutes, and only an alert whose cause they can still change waits that long.
 
-use crate::health::{Assessment, HealthReason};
+use crate::health::{Assessment, HealthReason, Incompleteness};
 use crate::model::{Health, History, NotificationKind};
 use crate::reconcile::HistoryHandle;
 
@@ -35,6 +35,7 @@ impl FirstLists {
 fn has_anything_to_send(handle: &HistoryHandle<'_, '_>, assessment: &Assessment) -> bool {
     let (reports, stored) = (&handle.history().reports, &handle.stored().history.get().reports);
     assessment.reasons().next().is_some()
+        || assessment.incomplete.is_some()
         || assessment.suspended_run.is_some()
         || !reports.unsent.is_empty()
         || reports.incident.is_some()
@@ -46,6 +47,12 @@ fn lacks_cause_of_new_problem(history: &History, assessment: &Assessment) -> boo
     let mut unsent_failures = history.reports.unsent.iter().filter(|unsent| unsent.kind == NotificationKind::Failed);
     unsent_failures.any(|failure| history.lacks_cause_of(&failure.run))
         || assessment.reasons().any(|reason| is_new_and_unexplained(history, reason))
+        || assessment.incomplete.as_ref().is_some_and(|incomplete| is_new_loss_without_cause(history, incomplete))
+}
+
+fn is_new_loss_without_cause(history: &History, incomplete: &Incompleteness) -> bool {
+    let is_known = history.incident().incomplete.is_some();
+    !is_known && !incomplete.reason.is_acknowledged && history.lacks_cause_of(&incomplete.reason.run)
 }
 
 /// A problem that the incident already has does not count. Its first alert is out, and the repeats must go on.

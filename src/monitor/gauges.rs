@@ -19,6 +19,7 @@ pub(super) fn gauges(handle: &mut HistoryHandle<'_, '_>, assessment: &Assessment
             _ => blocked.cause.upstream().cloned(),
         }),
         consecutive_failures: history.scheduling.consecutive_failures,
+        outstanding_times: assessment.incomplete.as_ref().map_or(0, |incomplete| incomplete.count),
         blocked: blocked.filter(|_| assessment.stop.is_none()),
         invalid_annotations: is_ours && handle.has_invalid_annotations(),
         has_policy: is_ours && cronjob.policy().is_set,

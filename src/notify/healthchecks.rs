@@ -107,13 +107,13 @@ impl Protocol for Healthchecks {
     }
 }
 
-/// Whether the ping agrees with the state that the check should show now. A change of the incident always does. The
+/// Whether the ping agrees with the state that the check should show now. A change of the incident does. The
 /// result of a single run may not, for example if an older run ends late. Only the kinds of problems that `recipient`
 /// gets can make its check go down.
 fn is_current(notification: &Notification, recipient: &Recipient) -> bool {
     let is_change = notification.to.is_some() && !notification.kind.is_routine();
     let is_down = notification.open_problems.iter().any(|kind| recipient.changes.contains(kind));
-    is_change || notification.may_check_in && notification.kind.is_problem() == is_down
+    notification.may_check_in && (is_change || notification.kind.is_problem() == is_down)
 }
 
 /// Whether a `later` ping for the same CronJob replaces this one. A routine ping (a success or a skip) expires soon, so

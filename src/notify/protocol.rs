@@ -152,7 +152,7 @@ pub(crate) struct Alerts<'a> {
     pub(crate) firing: &'a [Alert],
     /// Those that the previous leader may have fired.
     pub(crate) inherited: &'a [Alert],
-    /// Whether the notification of a recovery follows. It waits for the history to be written, and alerts do not.
+    /// Whether the notification of a recovery or a dismissal follows. It waits for the history to be written, and alerts do not.
     pub(crate) has_recovered: bool,
 }
 

@@ -97,7 +97,12 @@ impl RunPolicy {
     fn check_combinations(&mut self, cronjob: &CronJob, limit: Option<u32>) {
         match (&mut self.missed_runs, limit) {
             (MissedRuns::All { limit }, Some(given)) => *limit = given,
-            (_, Some(_)) => self.needs("missed-runs-limit", "missed-runs: all"),
+            (_, Some(_)) => {
+                let fix = "remove the annotation, or set that. A failed or missed time then also raises the alert \
+                           CronJobIncomplete, which stays until that time has run or is dismissed";
+                let mistake = || Mistake::new("it has no effect without missed-runs: all", fix);
+                self.warn(&format!("{PREFIX}missed-runs-limit"), ProblemKind::Ineffective, mistake);
+            }
             (_, None) => {}
         }
         if cronjob.spec.policy != Policy::Allow && self.max_active.take().is_some() {

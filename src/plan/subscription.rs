@@ -29,7 +29,9 @@ pub(super) fn set_receivers(subscription: &mut Subscription, value: &str) -> Vec
 pub(super) fn set_kinds(subscription: &mut Subscription, value: &str) -> Vec<Mistake> {
     let EntryList { entries, is_none, mut mistakes } = EntryList::parse(value);
     let parse = |entry: &str| {
-        let kind = NotificationKind::parse(&entry.to_ascii_lowercase());
+        // A dismissal goes to those who get `recovered`.
+        let kind =
+            NotificationKind::parse(&entry.to_ascii_lowercase()).filter(|kind| *kind != NotificationKind::Dismissed);
         let expected = "failed, missed, stuck, behind, recovered, succeeded or skipped, separated by semicolons";
         mistakes.extend(kind.is_none().then(|| Mistake::expected(entry, expected)));
         kind

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::{Controller, CronJobRecord, Evidence, Neighbours, Run, RunOutcome, recorded};
 use crate::client::Leader;
-use crate::model::{Adoption, History, JobObject, Lapse, StoredHistory, WallTime};
+use crate::model::{Adoption, History, JobObject, Lapse, Outstanding, StoredHistory, WallTime};
 use crate::plan::{Budget, Calendar, CronJobObject, InvalidSchedule, PendingRuns, Plan, fingerprint};
 use crate::schedule::Zone;
 
@@ -134,6 +134,8 @@ pub(crate) struct Analysis<'a> {
     pub(super) candidate: Option<WallTime>,
     /// The runs that the history, a Job, an event or the status shows, newest first.
     pub(crate) recorded: Vec<Run>,
+    /// See [`Plan::outstanding`].
+    pub(super) outstanding: Outstanding,
 }
 
 impl<'a> Analysis<'a> {
@@ -152,6 +154,7 @@ impl<'a> Analysis<'a> {
             evidence,
             cronjob: plan.cronjob().clone(),
             annotated: snapshot.with_assumed_cutoff(as_of.now),
+            outstanding: plan.outstanding(),
             plan,
             now: as_of.now,
             zone,

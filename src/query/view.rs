@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Link, PastDays, Problem};
+use super::{Link, OutstandingTimes, PastDays, Problem};
 use crate::client::Controller;
 use crate::diagnosis::Retry;
 use crate::health::{Run, display_as_serialized};
@@ -50,6 +50,9 @@ pub(crate) struct CronJobSummary {
     pub(crate) next_run: Option<WallTime>,
     /// The ids of manual runs and backfills that have runs left to start.
     pub(crate) open_requests: Vec<Arc<str>>,
+    /// The scheduled times that are wanted and have had no success.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) outstanding: Option<OutstandingTimes>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) last_30_days: Option<PastDays>,
 }

@@ -39,6 +39,7 @@ mod observed;
 mod old_jobs;
 mod outcomes;
 mod outputs;
+mod outstanding;
 mod persist;
 mod phase;
 mod preconditions;

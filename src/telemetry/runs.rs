@@ -27,7 +27,7 @@ type GaugeValue = fn(&CronJobGauges) -> Option<i64>;
 const UNHEALTHY: &str = "cron_unhealthy";
 const BLOCKED_SINCE: &str = "cron_blocked_since_timestamp_seconds";
 /// The name, the help text and the value of each per-CronJob gauge.
-const GAUGES: [(&str, &str, GaugeValue); 8] = [
+const GAUGES: [(&str, &str, GaugeValue); 9] = [
     (UNHEALTHY, "1 for a CronJob that is unhealthy, with its health", |gauges| gauges.unhealthy.map(|_| 1)),
     ("cron_has_policy", "1 for a CronJob with a policy annotation", |gauges| gauges.has_policy.then_some(1)),
     ("cron_invalid_annotations", "1 for a CronJob that an invalid annotation or a missing calendar holds", |gauges| {
@@ -44,6 +44,9 @@ const GAUGES: [(&str, &str, GaugeValue); 8] = [
     }),
     ("cron_consecutive_failures", "Failed scheduled runs of a CronJob since the last successful one", |gauges| {
         Some(gauges.consecutive_failures.into())
+    }),
+    ("cron_outstanding_times", "Scheduled times of a CronJob that are wanted and have had no success", |gauges| {
+        (gauges.outstanding_times > 0).then_some(gauges.outstanding_times.into())
     }),
     (BLOCKED_SINCE, "First scheduled time that a blocked CronJob could not start", |gauges| {
         Some(gauges.blocked.as_ref()?.0.timestamp())

@@ -1,4 +1,5 @@
-//! `history`: prints the recent runs of one CronJob as a table, followed by a summary of the past 30 days.
+//! `history`: prints the recent runs of one CronJob as a table, followed by its outstanding times and a summary of the
+//! past 30 days.
 
 use clap::Args;
 use serde::Serialize;
@@ -7,7 +8,7 @@ use super::output::{self, Column, Format, optional, plain};
 use super::session::CommonArgs;
 use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
-use crate::query::{DayResults, Evidence, PastDays, Results, Run, text};
+use crate::query::{DayResults, Evidence, OutstandingTimes, PastDays, Results, Run, text};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  cronjob-controller history backup -n shop -o wide")]
@@ -31,6 +32,8 @@ struct History<'a> {
     items: &'a [Run],
     #[serde(skip_serializing_if = "Option::is_none")]
     days: Option<&'a [DayResults]>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    outstanding: Option<&'a OutstandingTimes>,
     notes: &'a [String],
 }
 
@@ -40,9 +43,10 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
     session.check_leader(&args.lease, std::slice::from_mut(&mut snapshot)).await?;
     let evidence = Evidence::read(&session.client, &snapshot).await;
     let (runs, notes) = (snapshot.runs(session.as_of, &evidence), snapshot.notes(session.as_of, &evidence));
-    let past = snapshot.summary(session.as_of, &evidence).last_30_days;
+    let summary = snapshot.summary(session.as_of, &evidence);
+    let (past, outstanding) = (summary.last_30_days, summary.outstanding.as_ref());
     let days = past.as_ref().map(|past| &past.days[..]);
-    if output::print_data(args.output, &History { items: &runs, days, notes: &notes })? {
+    if output::print_data(args.output, &History { items: &runs, days, outstanding, notes: &notes })? {
         return Ok(());
     }
     let (wide, zone) = (args.output == Some(Format::Wide), session.zone(&snapshot));
@@ -67,6 +71,9 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
     } else {
         output::print_table(&columns, &runs, !args.no_headers)?;
         output::print_legend(runs.iter());
+    }
+    if let Some(OutstandingTimes(set)) = outstanding {
+        terminal::note(format!("{set}."));
     }
     past.iter().for_each(print_days);
     notes.iter().for_each(terminal::note);

@@ -42,13 +42,15 @@ pub(super) enum Condition {
     Untracked,
     /// Its alerts have ended without a recovery, as when a user suspends it.
     Acknowledged,
+    /// Its schedule works again, but some of its times are outstanding.
+    Incomplete,
     Recovered,
     Deleted,
 }
 
 impl Condition {
     pub(super) fn has_ended(self) -> bool {
-        matches!(self, Self::Recovered | Self::Deleted)
+        matches!(self, Self::Incomplete | Self::Recovered | Self::Deleted)
     }
 }
 
@@ -119,7 +121,7 @@ impl Member {
         let has_lasted = match self.condition {
             Condition::Broken => true,
             Condition::Untracked => problem.failures_in_a_row != 1,
-            Condition::Acknowledged | Condition::Recovered | Condition::Deleted => false,
+            Condition::Acknowledged | Condition::Incomplete | Condition::Recovered | Condition::Deleted => false,
         };
         let is_same = self.has_cause(cause) && self.has_lapse == problem.lapse.is_some() && !problem.is_follow_up;
         has_lasted && is_same && !self.has_news()
@@ -267,7 +269,13 @@ impl Outbreak {
 
     pub(super) fn on_end(&mut self, notification: &Notification, now: Instant) {
         let Some(member) = self.members.get_mut(&id_of(notification)) else { return };
-        let condition = if notification.is_deletion { Condition::Deleted } else { Condition::Recovered };
+        let condition = if notification.is_deletion {
+            Condition::Deleted
+        } else if notification.outstanding.is_some() {
+            Condition::Incomplete
+        } else {
+            Condition::Recovered
+        };
         member.update(condition, notification, now);
         member.turn = Turn::Waiting(Content::News);
     }

@@ -112,6 +112,10 @@ impl Report {
             parts.extend(evidence(&example.problem, context, output_bytes).map(Part::Needed));
             parts.extend(named("Latest", &new_problems));
         }
+        let incomplete = self.in_condition(Condition::Incomplete);
+        if has_ending && !incomplete.is_empty() {
+            parts.push(Part::Needed(outstanding_step(&incomplete)));
+        }
         // The command matters more than the lists that follow.
         let bytes_left = max_bytes.saturating_sub(parts.iter().map(|part| part.text().len() + 1).sum());
         if has_ending {
@@ -163,6 +167,7 @@ impl Report {
         let number = |condition| self.in_condition(condition).len();
         let mut parts = vec![format!("*{} recovered*", count(number(Condition::Recovered)))];
         for (cronjobs, words) in [
+            (number(Condition::Incomplete), "working again with outstanding times"),
             (number(Condition::Deleted), "deleted without recovering"),
             (number(Condition::Acknowledged) + self.still_suspended, "suspended or no longer watched"),
             (number(Condition::Broken), "still broken"),
@@ -290,6 +295,12 @@ fn rerun_step(broken: &[ObjectKey], since: &str, max_bytes: usize) -> String {
         count -= 1;
     }
     step(count)
+}
+
+/// Names the CronJobs that have outstanding times, and the command for each.
+fn outstanding_step(incomplete: &[ObjectKey]) -> String {
+    let command = code_span("kubectl cron backfill NAME -n NAMESPACE --failed", 100);
+    format!("Run the outstanding times of {} with {command}", names(incomplete))
 }
 
 /// For how many of `total` CronJobs the command `line` is short enough. It is at least one.

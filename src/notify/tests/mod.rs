@@ -156,6 +156,8 @@ impl Rig {
             settled: Vec::new(),
             open_problems: problem.then_some(kind).into_iter().collect(),
             may_check_in: true,
+            is_incomplete: false,
+            outstanding: None,
             labels: Vec::new(),
             kind,
             flavor: Flavor::Kubernetes,

@@ -43,6 +43,13 @@ fn plan(schedule: &str, exclude: Option<&str>, last_run: Option<&str>, history: 
     )
 }
 
+impl Plan {
+    /// The state for the run at `time` of a dependent without `missed-runs: all`.
+    fn state_at(&self, time: &str) -> UpstreamState {
+        self.upstream_state(&self.cronjob.without_policy(), at(time), &[])
+    }
+}
+
 /// A history of finished runs, each given as its time, the id of its request if it has one, and its result.
 fn finished(runs: &[(&str, Option<&str>, JobResult)]) -> History {
     let mut history = History::default();
@@ -70,8 +77,7 @@ fn the_needed_time_is_the_newest_scheduled_time_up_to_the_dependent_run() {
 #[test]
 fn only_a_success_for_the_needed_time_or_a_later_one_counts() {
     use JobResult::{Failed, Succeeded};
-    let upstream_state =
-        |history| plan("0 2 * * *", None, Some("05T02:00"), history).upstream_state(at("05T03:00"), []);
+    let upstream_state = |history| plan("0 2 * * *", None, Some("05T02:00"), history).state_at("05T03:00");
     assert_eq!(
         upstream_state(finished(&[("05T02:00", None, Failed), ("04T02:00", None, Succeeded)])),
         UpstreamState::Awaited
@@ -90,12 +96,11 @@ fn a_skip_by_policy_skips_the_dependent_and_any_other_makes_it_wait() {
     let skipped = |reason: Reason| {
         let mut history = History::default();
         history.add_skipped(SkippedRuns::one(at("05T02:00"), reason.into()), None);
-        plan("0 2 * * *", None, None, history).upstream_state(at("05T03:00"), [])
+        plan("0 2 * * *", None, None, history).state_at("05T03:00")
     };
     assert_eq!([Reason::Calendar, Reason::UpstreamSkipped].map(skipped), [UpstreamState::Skipped; 2]);
     assert_eq!([Reason::Failures, Reason::Forbid, Reason::Dependency].map(skipped), [UpstreamState::Awaited; 3]);
-    let excluded =
-        |last| plan("0 2 * * *", Some("2026-03-05"), last, History::default()).upstream_state(at("05T03:00"), []);
+    let excluded = |last| plan("0 2 * * *", Some("2026-03-05"), last, History::default()).state_at("05T03:00");
     assert_eq!([None, Some("05T02:00")].map(excluded), [UpstreamState::Skipped, UpstreamState::Awaited]);
 }
 

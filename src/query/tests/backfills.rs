@@ -61,7 +61,7 @@ fn explain_advises_on_the_backfill_that_makes_the_cronjob_fail_even_if_only_the_
 #[test]
 fn trigger_failed_leaves_out_a_failed_backfill_but_not_the_scheduled_failure_beside_it() {
     let unrepaired = |case: Case| case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap();
-    assert_eq!(unrepaired(failed_backfill()).hindrance, Some(Hindrance::OnlyBackfill(at("03:00"))));
+    assert_eq!(unrepaired(failed_backfill()).hindrance, Some(Hindrance::Outstanding));
     let both = json!([scheduled("08:00", "failed"), backfilled("first", "03:00", "08:10", "failed")]);
     assert_eq!(unrepaired(Case::run_by(FIELD_MANAGER).history(both)).hindrance, None);
 }
@@ -74,7 +74,7 @@ fn trigger_failed_knows_a_backfill_of_which_only_the_last_failure_is_left() {
         Case::run_by(FIELD_MANAGER).spec("schedule", "0 12 * * *").annotated("history", &history.to_string());
     case.cronjob["status"] = json!({});
     let unrepaired = case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap();
-    assert_eq!(unrepaired.hindrance, Some(Hindrance::OnlyBackfill(at("03:00"))));
+    assert_eq!(unrepaired.hindrance, Some(Hindrance::Outstanding));
 }
 
 #[test]

@@ -16,6 +16,7 @@ use super::lookups::{on_found, on_lookup};
 use super::old_jobs::{Deletion, beyond_limits, on_old_deleted};
 use super::outcomes::{observe_deleted, observe_end};
 use super::outputs::Outputs;
+use super::outstanding::begin_to_track;
 use super::phase::{Flow, Handoff, NewBase, Next, Phase, Purpose, Stop};
 use super::requested::{RequestedRuns, on_requested_lookup, recover_requests};
 use super::status::Additions;
@@ -210,6 +211,7 @@ impl Phase for SyncStatus {
 /// Collects the CronJob's Jobs, and applies the writes that the caches do not show yet.
 fn collect_jobs(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> RequestedRuns {
     let lacks_history = drafts.memory.runs.journal.is_blank();
+    begin_to_track(inputs, &mut drafts.memory.runs.journal);
     let (children, never_cached) = drafts.memory.writes.children(inputs.cache, &inputs.base, inputs.now);
     // Add what earlier reconciles could not write.
     drafts.status.raise_times(drafts.memory.started(), drafts.memory.writes.unwritten_success());

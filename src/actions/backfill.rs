@@ -1,0 +1,217 @@
+//! The commands `backfill` and `dismiss`.
+
+use std::ops::RangeInclusive;
+
+use anyhow::{anyhow, bail, ensure};
+
+use super::ping::RESPONSE_TIMEOUT;
+use super::request::RunParameters;
+use super::target::Target;
+use super::trigger::blocker;
+use crate::api::rfc3339;
+use crate::client::FieldOwners;
+use crate::model::{Outstanding, Policy, WallTime};
+use crate::plan::{Budget, Plan, Prospect, UserTime};
+use crate::query::{CronJobRecord, CronJobSnapshot, text};
+
+const ONLY_ADOPTED: &str = "Only the CronJobs that it runs have outstanding times";
+
+/// A range as the value of a request has it.
+fn range_text(first: WallTime, last: WallTime) -> String {
+    format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0))
+}
+
+impl Target<'_> {
+    fn time(&self, at: WallTime) -> String {
+        text::time(at, self.snapshot.zone(self.as_of))
+    }
+
+    /// The plan, unless the schedule is invalid. The controller then leaves a request with a range open.
+    fn valid_plan(&self) -> anyhow::Result<Plan> {
+        let plan = self.snapshot.plan(self.as_of);
+        if let Err(invalid) = plan.pending_runs() {
+            bail!(invalid.in_field());
+        }
+        Ok(plan)
+    }
+
+    /// As in "3 runs, FIRST to LAST". `noun` is the singular.
+    fn describe_times(&self, times: &[WallTime], noun: &str) -> String {
+        match *times {
+            [] => format!("0 {noun}s"),
+            [only] => format!("1 {noun}, {}", self.time(only)),
+            [first, .., last] => format!("{} {noun}s, {} to {}", times.len(), self.time(first), self.time(last)),
+        }
+    }
+
+    fn list_times(&self, times: &[WallTime]) {
+        let zone = self.snapshot.zone(self.as_of);
+        times.iter().for_each(|at| self.report.info(format!("  {}", text::time(*at, zone))));
+    }
+
+    /// Sends the request `when` for the runs of `times`, if `is_needed` accepts the version of the CronJob that it
+    /// changes. Returns whether it was sent.
+    async fn request_backfill(
+        &mut self,
+        when: &str,
+        times: &[WallTime],
+        parameters: &RunParameters,
+        is_needed: impl Fn(&CronJobRecord) -> bool,
+    ) -> anyhow::Result<bool> {
+        if self.cronjob().spec.policy == Policy::Replace
+            && let Some(at) = self.snapshot.starts(self.as_of).next()
+        {
+            self.warn(&format!(
+                "concurrencyPolicy Replace: the scheduled run at {} deletes any Job of the backfill that is still active, \
+                 and that time becomes outstanding. Pause the CronJob to prevent that",
+                self.time(at)
+            ));
+        }
+        self.warn_of_freeze();
+        let object = self.refresh().await?;
+        if !self.submit_if(&parameters.value(when)?, is_needed).await? {
+            return Ok(false);
+        }
+        if FieldOwners(&object).is_replaced_on_sync() {
+            self.warn("Argo CD seems to sync it with Replace=true, so the next sync stops the backfill");
+        }
+        self.announce(&format!("backfill requested: {}", self.describe_times(times, "run")));
+        if self.is_dry_run() {
+            self.list_times(times);
+            return Ok(true);
+        }
+        self.report.info(format!("To stop it: {}", self.stop_command(&self.request_id())));
+        if let Some(job) = blocker(self, true).filter(|_| !parameters.force) {
+            self.warn(&format!("the backfill waits while Job {job} is active"));
+        }
+        Ok(true)
+    }
+
+    /// Warns of times in `range` that no command can name one by one. `advice` says what to do about them.
+    fn warn_of_unlisted(&self, set: &Outstanding, range: &RangeInclusive<WallTime>, advice: &str) {
+        if let Some(rest) = set.remainder().filter(|rest| rest.first <= *range.end() && *range.start() <= rest.last) {
+            self.warn(&format!("some outstanding times are not listed: {rest}. {advice}"));
+        }
+    }
+}
+
+/// Requests a run for each scheduled time in `range`, and returns those times.
+pub(crate) async fn backfill(
+    target: &mut Target<'_>,
+    range: RangeInclusive<WallTime>,
+    parameters: &RunParameters,
+) -> anyhow::Result<Vec<WallTime>> {
+    target.require_controller("trigger starts a single run with any controller").await?;
+    let pending_runs =
+        target.snapshot.plan(target.as_of).stored_pending_runs().map_err(|invalid| anyhow!(invalid.in_field()))?;
+    let (from, to) = range.into_inner();
+    let times = pending_runs.backfill_times((UserTime::Exact(from), UserTime::Exact(to)), None, &mut Budget::full());
+    let times =
+        times.map_err(|why| anyhow!("cannot backfill from {} to {}: {why}", target.time(from), target.time(to)))?;
+    target.request_backfill(&range_text(times[0], times[times.len() - 1]), &times, parameters, |_| true).await?;
+    Ok(times)
+}
+
+/// The outstanding times in `range` that nothing is going to start.
+fn times_to_repeat(plan: &Plan, range: &RangeInclusive<WallTime>) -> Vec<WallTime> {
+    let prospects = plan.prospects(plan.cronjob().history.get());
+    plan.outstanding().times_within(range.clone()).filter(|at| prospects.of(*at).is_none()).collect()
+}
+
+/// Requests a run for each outstanding time in `range` that nothing else is going to start, and returns those times.
+pub(crate) async fn backfill_failed(
+    target: &mut Target<'_>,
+    range: RangeInclusive<WallTime>,
+    parameters: &RunParameters,
+) -> anyhow::Result<Vec<WallTime>> {
+    target.require_controller(ONLY_ADOPTED).await?;
+    let plan = target.valid_plan()?;
+    let advice = "Backfill those that you need with --from and --to, and then dismiss them";
+    target.warn_of_unlisted(&plan.outstanding(), &range, advice);
+    let times = times_to_repeat(&plan, &range);
+    let (Some(&first), Some(&last)) = (times.first(), times.last()) else {
+        target.announce(&why_nothing_is_requested(&plan, &range));
+        return Ok(times);
+    };
+    // The same command may be running a second time.
+    let (snapshot, as_of) = (target.snapshot.clone(), target.as_of);
+    let is_needed = |live: &CronJobRecord| {
+        let live = CronJobSnapshot { cronjob: live.clone().into(), ..snapshot.clone() };
+        !times_to_repeat(&live.plan(as_of), &(first..=last)).is_empty()
+    };
+    if !target.request_backfill(&format!("failed {}", range_text(first, last)), &times, parameters, is_needed).await? {
+        target.announce(&why_nothing_is_requested(&target.snapshot.plan(as_of), &range));
+        return Ok(Vec::new());
+    }
+    if plan.cronjob().needs_every_time() && !snapshot.after().is_empty() {
+        target
+            .report
+            .info(format!("Each run waits until {} has succeeded for its time.", snapshot.after().join(" and ")));
+    }
+    Ok(times)
+}
+
+fn why_nothing_is_requested(plan: &Plan, range: &RangeInclusive<WallTime>) -> String {
+    let set = plan.outstanding();
+    let Some(oldest) = set.times_within(range.clone()).next() else {
+        let scope = if set.is_empty() { "" } else { " to run in that range" };
+        return format!("has no outstanding time{scope}");
+    };
+    let why = match plan.prospects(plan.cronjob().history.get()).of(oldest) {
+        Some(Prospect::Backfill(id) | Prospect::Repetition(id)) => {
+            format!("the request run.{id} will start the oldest")
+        }
+        Some(Prospect::Scheduled) if plan.hold().is_some() => {
+            "the oldest starts once the CronJob is resumed".to_owned()
+        }
+        Some(Prospect::Scheduled) => "the schedule will start the oldest".to_owned(),
+        Some(Prospect::Active) | None => "the oldest is running".to_owned(),
+    };
+    format!("needs no further request: each outstanding time has a run, and {why}")
+}
+
+/// Gives up the outstanding times in `range`, and waits until the controller has stored that.
+pub(crate) async fn dismiss(target: &mut Target<'_>, range: RangeInclusive<WallTime>) -> anyhow::Result<()> {
+    target.require_controller(ONLY_ADOPTED).await?;
+    let set = target.valid_plan()?.outstanding();
+    let times = Vec::from_iter(set.times_within(range.clone()));
+    let unlisted = set.remainder().filter(|rest| rest.is_within(&range));
+    if unlisted.is_none() {
+        target.warn_of_unlisted(&set, &range, "They stay, because only a range that includes them all dismisses them");
+    }
+    let bounds = || times.iter().copied().chain(unlisted.into_iter().flat_map(|rest| [rest.first, rest.last]));
+    let (Some(first), Some(last)) = (bounds().min(), bounds().max()) else {
+        target.announce(if set.is_empty() {
+            "has no outstanding time"
+        } else {
+            "has no time to dismiss in that range"
+        });
+        return Ok(());
+    };
+    target.submit_if(&format!("dismiss {}", range_text(first, last)), |_| true).await?;
+    if !target.is_dry_run() {
+        await_dismissal(target, &times).await?;
+    }
+    let rest = unlisted.map(|rest| format!(", and {rest}")).unwrap_or_default();
+    target.announce(&format!("dismissed: {}{rest}", target.describe_times(&times, "outstanding time")));
+    if target.is_dry_run() {
+        target.list_times(&times);
+    }
+    Ok(())
+}
+
+async fn await_dismissal(target: &mut Target<'_>, times: &[WallTime]) -> anyhow::Result<()> {
+    let id = target.request_id();
+    let is_done = |live: &CronJobRecord| live.history.get().progress(&id).is_some_and(|progress| progress.done);
+    let polled = target.poll(RESPONSE_TIMEOUT, is_done).await;
+    target.remove_request().await?;
+    polled?;
+    ensure!(
+        is_done(&target.cronjob()),
+        "the controller has not confirmed the dismissal, and the request is withdrawn. It may still take effect; check \
+         with history"
+    );
+    let set = target.snapshot.plan(target.as_of).outstanding();
+    ensure!(times.iter().all(|at| !set.contains(*at)), "not all were dismissed, or one has failed again. {set}");
+    Ok(())
+}

@@ -1,0 +1,84 @@
+//! The health `Incomplete`: the schedule works, but some scheduled times are outstanding.
+//!
+//! A failed backfill says nothing about the schedule, so it shows only here. A stuck one is a problem like any other
+//! stuck run.
+
+use std::sync::Arc;
+
+use super::results::describe;
+use super::{Facts, HealthReason, Run, RunOutcome, Stop};
+use crate::model::{Health, IncidentCondition, Loss, NotificationKind, RunKey};
+use crate::plan::RunId;
+
+/// What is reported about the outstanding times.
+#[derive(Clone, Debug)]
+pub(crate) struct Incompleteness {
+    /// It is about the last run that has lost a time which is still outstanding.
+    pub(crate) reason: HealthReason,
+    /// `Failed` or `Missed`, as that run was.
+    pub(crate) kind: NotificationKind,
+    pub(crate) count: u32,
+    /// The run of [`Outstanding::last_loss`](crate::model::Outstanding::last_loss).
+    pub(crate) last_loss: RunKey,
+    /// The ids of the requests that have active runs, or runs left to start.
+    pub(super) unfinished_requests: Vec<Arc<str>>,
+}
+
+impl Facts<'_> {
+    pub(super) fn is_backfill(&self, key: &RunKey) -> bool {
+        RunId::is_backfill(self.cronjob, key)
+    }
+
+    /// `None` if no time is outstanding. Only this controller can repair them, so they count only while it is in charge.
+    pub(super) fn incompleteness(&self, stop: &Stop) -> Option<Incompleteness> {
+        let last_loss = self.outstanding.last_loss().filter(|_| self.is_ours)?;
+        let (mut reason, was_missed) = match self.run_with_outstanding_time(last_loss) {
+            Some(run) => {
+                let message = format!("{}. {}", self.outstanding, describe(run));
+                (HealthReason::about(Health::Incomplete, message, run), run.outcome == RunOutcome::Skipped)
+            }
+            None => {
+                let newest = self.outstanding.newest()?;
+                let mut reason = HealthReason::new(Health::Incomplete, self.outstanding.to_string(), newest);
+                if self.outstanding.may_contain(last_loss.run.at) {
+                    reason.run = last_loss.run.clone();
+                }
+                (reason, last_loss.was_missed)
+            }
+        };
+        // A suspension acknowledges only the times that were lost before it.
+        reason.began = last_loss.time;
+        reason.is_acknowledged = stop.acknowledges(&reason);
+        Some(Incompleteness {
+            reason,
+            kind: if was_missed { NotificationKind::Missed } else { NotificationKind::Failed },
+            count: self.outstanding.count(),
+            last_loss: last_loss.run.clone(),
+            unfinished_requests: self.unfinished_requests(),
+        })
+    }
+
+    /// The run of `last_loss` if its time is still outstanding, or else the last one of which that is true.
+    fn run_with_outstanding_time(&self, last_loss: &Loss) -> Option<&Run> {
+        if self.outstanding.may_contain(last_loss.run.at)
+            && let Some(run) = self.runs.iter().find(|run| run.is(&last_loss.run) && run.outcome != RunOutcome::Running)
+        {
+            return Some(run);
+        }
+        let is_for_its_time = |run: &Run| run.request.is_none() || self.is_backfill(&run.key());
+        let lost = self.runs.iter().filter(|run| run.is_problem() && is_for_its_time(run));
+        lost.filter(|run| self.outstanding.contains(run.last_time())).max_by_key(|run| run.ended_or_created())
+    }
+
+    fn unfinished_requests(&self) -> Vec<Arc<str>> {
+        let with_active_run = self.history().scheduling.requests.iter().filter(|progress| !progress.active.is_empty());
+        let open = self.cronjob.open_requests().map(|request| request.id.clone());
+        open.chain(with_active_run.map(|progress| progress.id.clone())).collect()
+    }
+
+    /// Whether the `stored` condition is about a run of a backfill that has ended, and has left its time outstanding.
+    pub(super) fn is_about_lost_backfill(&self, stored: &IncidentCondition) -> bool {
+        let is_active = self.active.iter().any(|active| active.run.is(&stored.run));
+        !is_active && self.outstanding.may_contain(stored.run.at) && self.is_backfill(&stored.run)
+    }
+}
