@@ -8,7 +8,10 @@ use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
 use crate::api::history::{decode_history, encode_history};
-use crate::model::{History, Loss, MAX_OUTSTANDING, Outstanding, Remainder, StoredHistory, WallTime};
+use crate::model::{
+    FinishedRun, History, JobResult, Loss, MAX_OUTSTANDING, Outstanding, Reason, Remainder, SkippedRuns, StoredHistory,
+    WallTime,
+};
 
 fn minute(index: i64) -> WallTime {
     "2026-03-01T00:00:00Z".parse::<WallTime>().unwrap() + TimeDelta::minutes(index)
@@ -170,4 +173,19 @@ fn a_message_names_the_oldest_times_and_counts_the_others() {
     assert!(many.to_string().starts_with("11 scheduled") && many.to_string().ends_with(&format!(", and {unlisted}")));
     many.dismiss(&(minute(-45)..=minute(9)));
     assert_eq!(many.to_string(), format!("4 scheduled times are outstanding: {unlisted}"));
+}
+
+#[test]
+fn a_merge_takes_the_times_of_the_outcomes_that_only_the_local_copy_has() {
+    let entry = |index, result| FinishedRun::new(minute(index), result, Some(minute(index)), Some(minute(index + 1)));
+    let mut stored = History::default();
+    stored.add_finished(entry(1, JobResult::Failed));
+    let mut local = stored.clone();
+    local.add_finished(entry(2, JobResult::Succeeded));
+    local.add_skipped(SkippedRuns::one(minute(3), Reason::Deadline.into()), None);
+    // Another leader has dismissed minute 1, and a backfill of minute 0 has failed there.
+    (stored.log.outstanding, local.log.outstanding) = (Some(set_of([0, 2])), Some(set_of([1, 3])));
+
+    stored.merge(&local);
+    assert_eq!(stored.log.outstanding, Some(set_of([0, 3])));
 }

@@ -352,3 +352,23 @@ async fn the_rerun_command_gives_the_names_that_fit_and_suggests_like_for_the_re
         assert_eq!([post.contains(&like), post.contains("--since")], [named < broken; 2], "{post}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_cronjob_with_outstanding_times_is_not_counted_as_recovered_until_they_have_run() {
+    let rig = rig();
+    (0..8).for_each(|index| refuse(&rig, index, 1));
+    sleep_secs(600).await;
+    for index in 0..8 {
+        let outstanding = (index < 6).then(|| "1 scheduled time is outstanding".to_owned());
+        rig.submit(Notification { outstanding, ..rig.event(&cronjob(index), 2, Recovered) });
+    }
+    sleep_secs(600).await;
+    let (_, post) = posts(&rig).pop().unwrap();
+    assert!(post.contains("*2 CronJobs recovered*, 6 working again with outstanding times"), "{post}");
+    assert!(post.contains("times of `team-0/sync-0`, ") && post.contains("NAMESPACE --failed`"), "{post}");
+
+    (0..6).for_each(|index| _ = rig.send(&cronjob(index), 3, Recovered));
+    sleep_secs(600).await;
+    let (_, post) = posts(&rig).pop().unwrap();
+    assert!(post.contains("*6 CronJobs recovered*") && !post.contains("outstanding"), "{post}");
+}

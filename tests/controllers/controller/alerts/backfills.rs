@@ -5,12 +5,12 @@ use super::logs::{exited, on_log_reads};
 use super::*;
 use crate::controller::causes::{create_pod, no_image, set_pod};
 
-const ALL_DAYS: &str = "2026-02-01..2026-02-25";
-const BAD_DAY: &str = "2026-02-03T08:00:00Z";
+pub(super) const ALL_DAYS: &str = "2026-02-01..2026-02-25";
+pub(super) const BAD_DAY: &str = "2026-02-03T08:00:00Z";
 
 /// What becomes of a Job that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Jobs {
+pub(super) enum Jobs {
     Kept,
     /// It is deleted ten seconds later.
     Expire,
@@ -18,7 +18,7 @@ enum Jobs {
 
 impl Scene {
     /// The run of 08:00 has ended with this `condition`, and it is 08:01.
-    async fn after_run(cronjob: Value, condition: &str) -> Self {
+    pub(super) async fn after_run(cronjob: Value, condition: &str) -> Self {
         let scene = Self::without_jobs(Mode::Adopted, BATCH, cronjob).await;
         scene.until("08:00:05").await;
         scene.end_jobs(Jobs::Kept, |_| condition == "Failed").await;
@@ -26,7 +26,7 @@ impl Scene {
         scene
     }
 
-    async fn after_success() -> Self {
+    pub(super) async fn after_success() -> Self {
         Self::after_run(daily(json!({})), "Complete").await
     }
 
@@ -35,7 +35,7 @@ impl Scene {
     }
 
     /// The name and the scheduled time of each unfinished Job, by that time.
-    async fn unfinished_jobs(&self) -> Vec<(String, String)> {
+    pub(super) async fn unfinished_jobs(&self) -> Vec<(String, String)> {
         let mut jobs = Vec::new();
         for job in self.world.list(self.api.jobs()).await {
             if job["status"]["conditions"].is_null() {
@@ -48,7 +48,7 @@ impl Scene {
     }
 
     /// Ends the Jobs one by one until none is left. Those whose time `is_bad` fail.
-    async fn end_jobs(&self, jobs: Jobs, is_bad: impl Fn(&str) -> bool) {
+    pub(super) async fn end_jobs(&self, jobs: Jobs, is_bad: impl Fn(&str) -> bool) {
         while let Some((name, time)) = self.unfinished_jobs().await.into_iter().next() {
             self.world.finish("default", &name, if is_bad(&time) { "Failed" } else { "Complete" }).await;
             self.world.pass(Duration::from_secs(10)).await;
@@ -60,7 +60,7 @@ impl Scene {
         }
     }
 
-    async fn backfill(&self, id: &str, range: &str, jobs: Jobs, is_bad: impl Fn(&str) -> bool) {
+    pub(super) async fn backfill(&self, id: &str, range: &str, jobs: Jobs, is_bad: impl Fn(&str) -> bool) {
         self.request(id, range).await;
         self.end_jobs(jobs, is_bad).await;
     }
@@ -77,45 +77,47 @@ impl Scene {
     }
 }
 
-fn daily(spec: Value) -> Value {
+pub(super) fn daily(spec: Value) -> Value {
     BATCH.cronjob(DAILY, "1h", spec)
 }
 
-fn day(day: u32) -> String {
+pub(super) fn day(day: u32) -> String {
     format!("2026-02-{day:02}..2026-02-{day:02}")
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_success_for_its_own_time_or_a_later_run_repairs_a_failed_backfill() {
-    for repair in [day(3), "now".to_owned()] {
-        let scene = Scene::after_success().await;
-        scene.backfill("first", &day(3), Jobs::Kept, |_| true).await;
-        scene.expect("08:05:00", "Failing").await;
-        let message = scene.listed().await["message"].to_string();
-        assert!(message.contains(&format!("backfill of {BAD_DAY}")), "{message}");
-        scene.backfill("other", &day(4), Jobs::Kept, |_| false).await;
-        scene.expect("08:10:00", "Failing").await;
+async fn only_a_success_for_its_own_time_repairs_a_failed_backfill() {
+    let scene = Scene::after_success().await;
+    scene.backfill("first", &day(3), Jobs::Kept, |_| true).await;
+    scene.expect("08:05:00", "Incomplete").await;
+    let message = scene.listed().await["message"].to_string();
+    assert!(message.contains(&format!("1 scheduled time is outstanding: {BAD_DAY}")), "{message}");
+    scene.backfill("other", &day(4), Jobs::Kept, |_| false).await;
+    scene.expect("08:10:00", "Incomplete").await;
+    assert_eq!(scene.pings(), ["up", "down"]);
+    scene.backfill("manual", "now", Jobs::Kept, |_| false).await;
+    scene.expect("08:15:00", "Incomplete").await;
+    assert_eq!(scene.pings(), ["up", "down", "up"]);
 
-        scene.backfill("repair", &repair, Jobs::Kept, |_| false).await;
-        scene.expect("08:15:00", "Healthy").await;
-        assert_eq!(scene.chat(), ["failed", "recovered"]);
-        assert_eq!(scene.recovered_by().1, "repair");
-        scene.end().await;
-    }
+    scene.backfill("repair", &day(3), Jobs::Kept, |_| false).await;
+    scene.expect("08:20:00", "Healthy").await;
+    assert_eq!(scene.chat(), ["failed", "recovered"]);
+    assert_eq!(scene.recovered_by().1, "repair");
+    scene.end().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_bad_day_of_25_stays_open_after_it_has_left_the_history_until_the_next_run_succeeds() {
+async fn one_bad_day_of_25_outlasts_its_entry_a_restart_and_the_next_scheduled_success() {
     let mut scene = Scene::after_run(BATCH.cronjob("0,30 8 * * *", "1h", json!({})), "Complete").await;
     scene.backfill("month", ALL_DAYS, Jobs::Kept, |time| time == BAD_DAY).await;
     assert!(!scene.lists_failure());
-    scene.expect("08:15:00", "Failing").await;
+    scene.expect("08:15:00", "Incomplete").await;
     scene.restart(config(&TYPES)).await;
-    scene.expect("08:30:05", "Failing").await;
+    scene.expect("08:30:05", "Incomplete").await;
+    assert_eq!(scene.pings().last(), Some(&"down"));
     scene.end_jobs(Jobs::Kept, |_| false).await;
-    scene.expect("10:00:00", "Healthy").await;
-    assert_eq!(scene.chat(), ["failed", "recovered"]);
-    assert_eq!(scene.recovered_by(), (today("08:30:00"), Value::Null));
+    scene.expect("10:00:00", "Incomplete").await;
+    assert_eq!((scene.chat(), scene.pings().last()), (vec!["failed".to_owned()], Some(&"up")));
     scene.end().await;
 }
 
@@ -126,9 +128,9 @@ async fn a_bad_day_of_which_no_record_is_left_stays_open_until_that_day_succeeds
     scene.backfill("retry", "now", Jobs::Expire, |_| false).await;
     scene.expect("08:05:00", "Healthy").await;
     scene.backfill("month", ALL_DAYS, Jobs::Expire, |time| time == BAD_DAY).await;
-    scene.expect("10:00:00", "Failing").await;
+    scene.expect("10:00:00", "Incomplete").await;
     scene.backfill("other", &day(4), Jobs::Expire, |_| false).await;
-    scene.expect("10:05:00", "Failing").await;
+    scene.expect("10:05:00", "Incomplete").await;
     assert_eq!(scene.chat(), ["failed", "recovered", "failed"]);
 
     scene.backfill("repair", &day(3), Jobs::Expire, |_| false).await;
@@ -139,16 +141,18 @@ async fn a_bad_day_of_which_no_record_is_left_stays_open_until_that_day_succeeds
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_range_that_is_repeated_whole_after_the_fix_is_announced_once_and_recovers_once() {
+async fn a_range_that_is_repeated_whole_after_the_fix_recovers_once() {
     for jobs in [Jobs::Kept, Jobs::Expire] {
         for are_all_bad in [false, true] {
             let scene = Scene::after_success().await;
             scene.backfill("month", ALL_DAYS, jobs, |time| are_all_bad || time == BAD_DAY).await;
-            scene.expect("10:00:00", "Failing").await;
-            assert_eq!(scene.chat(), ["failed"], "{jobs:?} {are_all_bad}");
+            scene.expect("10:00:00", "Incomplete").await;
+            // The second post names the times that have failed since the first.
+            let failures = vec!["failed"; 1 + usize::from(are_all_bad)];
+            assert_eq!(scene.chat(), failures, "{jobs:?} {are_all_bad}");
             scene.backfill("again", ALL_DAYS, jobs, |_| false).await;
             scene.expect("12:00:00", "Healthy").await;
-            assert_eq!(scene.chat(), ["failed", "recovered"], "{jobs:?} {are_all_bad}");
+            assert_eq!(scene.chat(), [failures, vec!["recovered"]].concat(), "{jobs:?} {are_all_bad}");
             let last_bad_day = if are_all_bad { "2026-02-25T08:00:00Z" } else { BAD_DAY };
             assert_eq!(scene.recovered_by(), (last_bad_day.to_owned(), json!("again")));
             scene.end().await;
@@ -157,15 +161,19 @@ async fn a_range_that_is_repeated_whole_after_the_fix_is_announced_once_and_reco
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_backfill_that_repairs_the_scheduled_failure_does_not_recover_while_it_has_a_bad_day() {
+async fn a_backfill_that_repairs_the_scheduled_failure_recovers_and_names_its_bad_day() {
     for jobs in [Jobs::Kept, Jobs::Expire] {
         let scene = Scene::after_run(daily(json!({})), "Failed").await;
         scene.backfill("month", &format!("2026-02-01..{}", today("08:00:00")), jobs, |time| time == BAD_DAY).await;
-        scene.expect("08:30:00", "Failing").await;
-        assert_eq!(scene.chat(), ["failed"]);
+        scene.expect("08:30:00", "Incomplete").await;
+        assert_eq!(scene.chat(), ["failed", "failed", "recovered"]);
+        let post = scene.last_post();
+        assert!(post.contains(BAD_DAY) && post.contains("`kubectl cron backfill c -n default --failed`"), "{post}");
+        assert!(!scene.pings().contains(&"up"));
         scene.backfill("repair", &day(3), jobs, |_| false).await;
         scene.expect("08:35:00", "Healthy").await;
-        assert_eq!(scene.chat(), ["failed", "recovered"]);
+        assert_eq!(scene.chat(), ["failed", "failed", "recovered", "recovered"]);
+        assert!(!scene.last_post().contains("outstanding"));
         scene.end().await;
     }
 }
@@ -176,7 +184,8 @@ async fn the_repair_of_a_backfill_does_not_repair_a_newer_failure() {
     scene.backfill("first", &day(3), Jobs::Kept, |_| true).await;
     scene.backfill("repair", &day(3), Jobs::Kept, |_| false).await;
     scene.expect("08:10:00", "Failing").await;
-    assert_eq!(scene.chat(), ["failed"]);
+    assert_eq!(scene.chat(), ["failed", "failed"]);
+    assert_eq!(scene.alerts(), ["CronJobUnhealthy"]);
     scene.end().await;
 }
 
@@ -188,8 +197,8 @@ async fn a_stuck_backfill_that_fails_has_not_recovered() {
     scene.set_job_status(json!({"startTime": today("08:01:01"), "active": 1})).await;
     scene.expect("08:03:00", "Blocked").await;
     scene.fail_newest_job().await;
-    scene.expect("08:10:00", "Failing").await;
-    assert_eq!(scene.chat(), ["is stuck"]);
+    scene.expect("08:10:00", "Incomplete").await;
+    assert_eq!((scene.chat(), scene.pings().last()), (vec!["is stuck".to_owned(), "failed".to_owned()], Some(&"down")));
     scene.end().await;
 }
 
@@ -212,7 +221,7 @@ async fn a_bad_day_that_leaves_the_history_while_its_log_is_read_is_still_announ
         scene.world.finish("default", &name, "Complete").await;
     }
     assert!(!scene.lists_failure() && scene.chat().is_empty());
-    scene.expect("08:10:00", "Failing").await;
+    scene.expect("08:10:00", "Incomplete").await;
     assert_eq!(scene.chat(), ["failed"]);
     scene.end().await;
 }
@@ -230,7 +239,7 @@ async fn a_failed_backfill_neither_pauses_nor_is_behind_nor_affects_a_dependent(
     assert_eq!(scene.world.job_names(BATCH.jobs(), "dependent").await.len(), 1);
     scene.end_jobs(Jobs::Kept, |_| false).await;
     scene.until("08:40:00").await;
-    assert_eq!(scene.listed().await["health"], "Failing");
+    assert_eq!(scene.listed().await["health"], "Incomplete");
     assert_eq!(scene.alerts().len(), 1, "{:?}", scene.firing());
     assert!(!json!(scene.bodies("slack")).to_string().contains("dependent"));
     assert_eq!(scene.api.history(&scene.world).get("paused"), None);
@@ -242,45 +251,38 @@ async fn a_bad_day_of_a_suspended_cronjob_is_reported_until_it_is_suspended_agai
     let scene = Scene::after_success().await;
     scene.suspend("08:01:00", true).await;
     scene.backfill("month", ALL_DAYS, Jobs::Expire, |time| time == BAD_DAY).await;
-    scene.expect("08:10:00", "Failing").await;
+    scene.expect("08:10:00", "Incomplete").await;
     scene.suspend("08:10:00", false).await;
     scene.suspend("08:11:00", true).await;
     scene.expect("08:20:00", "Suspended").await;
+    scene.suspend("08:20:00", false).await;
+    scene.expect("08:21:00", "Incomplete").await;
     assert_eq!(scene.chat(), ["failed"]);
     scene.end().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_backfill_does_not_hide_the_next_problem_of_a_scheduled_run_from_chat() {
-    for (problem, backfill_goes_on) in [("failed", false), ("failed", true), ("is stuck", false)] {
+    for problem in ["failed", "is stuck"] {
         let scene = Scene::after_run(BATCH.cronjob("0,10,20 8 * * *", "1h", json!({})), "Complete").await;
-        scene.backfill("first", &day(3), Jobs::Kept, |_| true).await;
+        scene.backfill("first", &format!("{BAD_DAY}..{BAD_DAY}"), Jobs::Kept, |_| true).await;
         scene.until("08:10:05").await;
         if problem == "failed" {
-            let (scheduled, _) = scene.unfinished_jobs().await.remove(0);
-            if backfill_goes_on {
-                scene.request("second", &day(4)).await;
-                let (backfill, _) = scene.unfinished_jobs().await.remove(1);
-                scene.world.finish("default", &backfill, "Failed").await;
-                scene.until("08:11:00").await;
-            }
-            scene.world.finish("default", &scheduled, "Failed").await;
+            scene.end_jobs(Jobs::Kept, |_| true).await;
             // The second failure in a row waits for the reminder, as it does without a backfill.
-            scene.until("08:15:00").await;
-            scene.backfill("third", &day(5), Jobs::Kept, |_| true).await;
             scene.until("08:20:05").await;
             scene.end_jobs(Jobs::Kept, |_| true).await;
         }
         scene.until("08:30:00").await;
         assert_eq!(scene.chat(), ["failed", problem]);
-        let post = scene.bodies("slack")[1].to_string();
-        assert!(post.contains(&today("08:10:00")), "{post}");
+        assert!(scene.last_post().contains(&today("08:10:00")), "{}", scene.last_post());
+        assert_eq!(scene.alerts(), ["CronJobIncomplete", "CronJobUnhealthy"]);
         scene.end().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_backfill_that_goes_on_failing_between_scheduled_successes_flaps() {
+async fn a_backfill_that_goes_on_failing_between_scheduled_successes_is_posted_at_its_first_failure_and_its_end() {
     let scene = Scene::after_run(BATCH.cronjob(MINUTELY, "1h", json!({})), "Complete").await;
     scene.request("minutes", "2026-02-01T00:00..2026-02-01T00:24").await;
     for minute in 1..30 {
@@ -297,8 +299,9 @@ async fn a_backfill_that_goes_on_failing_between_scheduled_successes_flaps() {
             }
         }
     }
-    scene.expect("08:29:50", "Healthy").await;
-    assert_eq!(scene.chat(), ["failed", "recovered", "failed", "recovered"]);
+    scene.expect("08:29:50", "Incomplete").await;
+    assert_eq!(scene.chat(), ["failed", "failed"]);
+    assert!(scene.last_post().contains("25 scheduled times are outstanding"), "{}", scene.last_post());
     scene.end().await;
 }
 
@@ -317,13 +320,10 @@ async fn a_backfill_that_outlasts_a_scheduled_success_is_reported_when_it_fails(
         scene.until("08:04:00").await;
         scene.world.finish("default", &backfill, "Failed").await;
 
-        scene.expect("08:06:05", "Failing").await;
-        let problem = if is_stuck { "is stuck" } else { "failed" };
-        assert_eq!(scene.chat(), [problem]);
+        scene.expect("08:06:05", "Incomplete").await;
         scene.end_jobs(Jobs::Kept, |_| false).await;
-        scene.expect("08:08:00", "Healthy").await;
-        assert_eq!(scene.chat(), [problem, "recovered"]);
-        assert_eq!(scene.recovered_by(), (today("08:06:00"), Value::Null));
+        scene.expect("08:08:00", "Incomplete").await;
+        assert_eq!(scene.chat(), if is_stuck { &["is stuck", "failed"][..] } else { &["failed"] });
         scene.end().await;
     }
 }
@@ -364,7 +364,7 @@ async fn check_calling_off(scene: Scene) {
     assert_eq!((scene.chat(), scene.counts().await[1]), (vec![], 3));
 
     scene.backfill("control", &day(4), Jobs::Kept, |_| true).await;
-    scene.expect("08:15:00", "Failing").await;
+    scene.expect("08:15:00", "Incomplete").await;
     assert_eq!(scene.chat(), ["failed"]);
     scene.end().await;
 }
@@ -377,7 +377,7 @@ async fn a_stuck_backfill_that_is_deleted_has_failed() {
     scene.expect("08:03:00", "Blocked").await;
     let (stuck, _) = scene.unfinished_jobs().await.remove(0);
     scene.world.delete(BATCH.jobs(), "default", &stuck).await;
-    scene.expect("08:10:00", "Failing").await;
-    assert_eq!(scene.chat(), ["is stuck"]);
+    scene.expect("08:10:00", "Incomplete").await;
+    assert_eq!((scene.chat(), scene.pings().last()), (vec!["is stuck".to_owned(), "failed".to_owned()], Some(&"down")));
     scene.end().await;
 }

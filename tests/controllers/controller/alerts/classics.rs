@@ -13,7 +13,7 @@ impl Scene {
         job
     }
 
-    fn last_post(&self) -> String {
+    pub(super) fn last_post(&self) -> String {
         self.bodies("slack").last().unwrap()["text"].as_str().unwrap().to_owned()
     }
 }

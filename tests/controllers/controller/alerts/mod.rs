@@ -26,6 +26,7 @@ mod late_logs;
 mod late_runs;
 mod logs;
 mod masking;
+mod outstanding;
 mod queues;
 mod receivers;
 mod recoveries;
@@ -292,7 +293,10 @@ impl Scene {
         assert_eq!(listed["health"], health, "{context}");
         let is_unhealthy = !["Healthy", "Waiting", "Suspended", "Paused", "Unknown"].contains(&health);
         assert_eq!(!self.alerts().is_empty(), is_unhealthy, "Alertmanager {context}");
-        if is_unhealthy || ["Healthy", "Waiting"].contains(&health) {
+        if health == "Incomplete" {
+            // Healthchecks is up again after the next scheduled success.
+            assert_eq!(self.alerts(), ["CronJobIncomplete"], "Alertmanager {context}");
+        } else if is_unhealthy || ["Healthy", "Waiting"].contains(&health) {
             assert_eq!(self.pings().last() == Some(&"down"), is_unhealthy, "Healthchecks {context}");
         }
         let series = format!("cron_unhealthy{{{}", self.api.labels());

@@ -2,6 +2,7 @@
 
 mod after;
 mod freezes;
+mod periods;
 mod pools;
 
 use std::ops::{Deref, DerefMut};
