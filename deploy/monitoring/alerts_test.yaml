@@ -404,6 +404,84 @@ tests:
               summary: CronJob shop/backup keeps failing.
               description: At least three scheduled runs have failed in a row.
               runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobfailingrepeatedly
+  - name: CronJobIncomplete names the CronJob, lasts through another health and a failover, and ends with the last time at 31m
+    interval: 1m
+    input_series:
+      - series: 'cron_outstanding_times{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="daily"}'
+        values: '_x5 3x14 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="daily", health="Failing"}'
+        values: '_x5 1x4 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="daily", health="Incomplete"}'
+        values: '_x10 1x9 stale'
+      - series: 'cron_outstanding_times{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="daily"}'
+        values: '_x22 1x8 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="b", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="daily", health="Incomplete"}'
+        values: '_x22 1x8 stale'
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="CronJobIncomplete", alertstate="firing"}[24m30s]) == bool 25
+        eval_time: 30m
+        exp_samples:
+          - labels: '{alertname="CronJobIncomplete", alertstate="firing", severity="warning", controller="kubernetes-cronjob", namespace="shop", cronjob_namespace="shop", cronjob="daily"}'
+            value: 1
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CronJobIncomplete, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CronJobIncomplete
+        exp_alerts:
+          - exp_labels: {severity: warning, controller: kubernetes-cronjob, namespace: shop, cronjob_namespace: shop, cronjob: daily}
+            exp_annotations:
+              summary: CronJob shop/daily has outstanding times.
+              description: Scheduled times that each need a run have failed or were missed. They stay until a backfill succeeds for them, or they are dismissed.
+              runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobincomplete
+      - {eval_time: 34m, alertname: CronJobIncomplete, exp_alerts: []}
+  - name: a suspension at 10m resolves CronJobIncomplete, though the times stay counted and another CronJob is unhealthy
+    interval: 1m
+    input_series:
+      - series: 'cron_outstanding_times{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="daily"}'
+        values: '2x20'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="daily", health="Incomplete"}'
+        values: '1x9 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="other", health="Failing"}'
+        values: '1x20'
+    promql_expr_test:
+      - expr: count by (cronjob) (ALERTS{alertname="CronJobIncomplete", alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{cronjob="daily"}', value: 1}
+      - expr: ALERTS{alertname="CronJobIncomplete"}
+        eval_time: 13m
+        exp_samples: []
+  - name: the health Incomplete from 10m keeps no alert about failures or an annotation firing
+    interval: 1m
+    input_series:
+      - series: 'cron_consecutive_failures{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="failing"}'
+        values: '3x20'
+      - series: 'cron_outstanding_times{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="failing"}'
+        values: '3x20'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="failing", health="Failing"}'
+        values: '1x9 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="failing", health="Incomplete"}'
+        values: '_x10 1x10'
+      - series: 'cron_invalid_annotations{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="invalid"}'
+        values: '1x20'
+      - series: 'cron_outstanding_times{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="invalid"}'
+        values: '_x10 1x10'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="invalid", health="Invalid"}'
+        values: '1x9 stale'
+      - series: 'cron_unhealthy{namespace="s", pod="a", controller="kubernetes-cronjob", cronjob_namespace="shop", cronjob="invalid", health="Incomplete"}'
+        values: '_x10 1x10'
+    promql_expr_test:
+      - expr: count by (alertname, cronjob) (ALERTS{cronjob!="", alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="CronJobFailingRepeatedly", cronjob="failing"}', value: 1}
+          - {labels: '{alertname="CronJobIncomplete", cronjob="failing"}', value: 1}
+          - {labels: '{alertname="CronJobAnnotationInvalid", cronjob="invalid"}', value: 1}
+      - expr: count by (alertname, cronjob) (ALERTS{cronjob!="", alertstate="firing"})
+        eval_time: 13m
+        exp_samples:
+          - {labels: '{alertname="CronJobIncomplete", cronjob="failing"}', value: 1}
+          - {labels: '{alertname="CronJobIncomplete", cronjob="invalid"}', value: 1}
   - name: CronJobNoRecentSuccess names the CronJob
     interval: 1m
     input_series:

@@ -218,10 +218,10 @@ groups:
           description: No run has started since a scheduled time more than 15 minutes ago.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobblocked
       - alert: CronJobFailingRepeatedly
-        # A suspension or a successful manual run ends cron_unhealthy, but does not reset the count.
+        # A suspension or a successful manual run ends cron_unhealthy or leaves it Incomplete, but does not reset the count.
         expr: |
           max by (controller, cronjob_namespace, cronjob) (last_over_time(cron_consecutive_failures[3m])) >= 3
-          and on (controller, cronjob_namespace, cronjob) last_over_time(cron_unhealthy[3m])
+          and on (controller, cronjob_namespace, cronjob) last_over_time(cron_unhealthy{health!="Incomplete"}[3m])
         for: 1m
         labels:
           severity: warning
@@ -230,6 +230,19 @@ groups:
           summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} keeps failing."
           description: At least three scheduled runs have failed in a row.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobfailingrepeatedly
+      - alert: CronJobIncomplete
+        # A more urgent health hides Incomplete, so any health counts. A suspension ends cron_unhealthy, but keeps the times.
+        expr: |
+          max by (controller, cronjob_namespace, cronjob) (last_over_time(cron_outstanding_times[3m])) > 0
+          and on (controller, cronjob_namespace, cronjob) last_over_time(cron_unhealthy[3m])
+        for: 1m
+        labels:
+          severity: warning
+          namespace: "{{ $labels.cronjob_namespace }}"
+        annotations:
+          summary: "CronJob {{ $labels.cronjob_namespace }}/{{ $labels.cronjob }} has outstanding times."
+          description: Scheduled times that each need a run have failed or were missed. They stay until a backfill succeeds for them, or they are dismissed.
+          runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobincomplete
       - alert: CronJobNoRecentSuccess
         expr: time() > max by (controller, cronjob_namespace, cronjob) (last_over_time(cron_success_expected_timestamp_seconds[3m]))
         for: 15m
@@ -241,9 +254,10 @@ groups:
           description: Its succeed-within deadline has passed or, without that annotation, two scheduled times and the usual duration of a run.
           runbook_url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md#cronjobnorecentsuccess
       - alert: CronJobAnnotationInvalid
+        # A suspension ends the health Invalid, but the CronJob can still be Incomplete.
         expr: |
           max by (controller, cronjob_namespace, cronjob) (last_over_time(cron_invalid_annotations[3m])) > 0
-          and on (controller, cronjob_namespace, cronjob) last_over_time(cron_unhealthy[3m])
+          and on (controller, cronjob_namespace, cronjob) last_over_time(cron_unhealthy{health!="Incomplete"}[3m])
         for: 5m
         labels:
           severity: warning
