@@ -14,7 +14,7 @@ use crate::model::{Outstanding, Policy, WallTime};
 use crate::plan::{Budget, Plan, Prospect, UserTime};
 use crate::query::{CronJobRecord, CronJobSnapshot, text};
 
-const ONLY_ADOPTED: &str = "Only the CronJobs that it runs have outstanding times";
+const ONLY_ADOPTED: &str = "Outstanding times can be run or dismissed only while cronjob-controller runs the CronJob";
 
 /// A range as the value of a request has it.
 fn range_text(first: WallTime, last: WallTime) -> String {
@@ -167,7 +167,9 @@ fn why_nothing_is_requested(plan: &Plan, range: &RangeInclusive<WallTime>) -> St
         Some(Prospect::Scheduled) => "the schedule will start the oldest".to_owned(),
         Some(Prospect::Active) | None => "the oldest is running".to_owned(),
     };
-    format!("needs no further request: each outstanding time has a run, and {why}")
+    let has_other_times = set.times_within(range.clone()).count() < set.count() as usize;
+    let time = if has_other_times { "listed time in that range" } else { "outstanding time" };
+    format!("needs no further request: each {time} has a run, and {why}")
 }
 
 /// Gives up the outstanding times in `range`, and waits until the controller has stored that.
@@ -192,8 +194,12 @@ pub(crate) async fn dismiss(target: &mut Target<'_>, range: RangeInclusive<WallT
     if !target.is_dry_run() {
         await_dismissal(target, &times).await?;
     }
-    let rest = unlisted.map(|rest| format!(", and {rest}")).unwrap_or_default();
-    target.announce(&format!("dismissed: {}{rest}", target.describe_times(&times, "outstanding time")));
+    let listed = target.describe_times(&times, "outstanding time");
+    target.announce(&match unlisted {
+        None => format!("dismissed: {listed}"),
+        Some(rest) if times.is_empty() => format!("dismissed: {rest}"),
+        Some(rest) => format!("dismissed: {listed}, and {rest}"),
+    });
     if target.is_dry_run() {
         target.list_times(&times);
     }

@@ -1,5 +1,5 @@
-//! [`Target`]: the CronJob that `trigger`, `backfill`, `pause` or `resume` acts on, with helpers that read and patch it
-//! and print messages about it.
+//! [`Target`]: the CronJob that `trigger`, `backfill`, `dismiss`, `pause` or `resume` acts on, with helpers that read
+//! and patch it and print messages about it.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -20,6 +20,28 @@ pub(super) fn backfill(from: &str, to: &str) -> String {
     format!("backfill c -n n --from 2026-03-02T{from}:00Z --to 2026-03-02T{to}:00Z")
 }
 
+pub(super) const BACKFILL_FAILED: &str = "backfill c -n n --failed";
+
+/// The field `outstanding` of a history, with these `times`. A history without that field is an old one, whose set is
+/// derived from its entries.
+pub(super) fn stored_set(times: &[&str]) -> Value {
+    let Some(last) = times.last() else { return json!({}) };
+    let series = Vec::from_iter(times.iter().map(|time| json!([at(time), at(time), 1])));
+    json!({"times": series, "lastLoss": {"run": {"at": at(last)}, "time": at("08:10")}})
+}
+
+/// The outstanding times that the commands report.
+pub(super) fn outstanding(case: &Case, now: &str) -> Vec<String> {
+    let set = case.snapshot().summary(as_of(now), &Evidence::default()).outstanding;
+    set.iter().flat_map(|set| set.0.times()).map(|time| time.format("%R").to_string()).collect()
+}
+
+/// A history whose entry of a failed backfill of 03:00 has been dropped. `set` is null for an old one.
+fn with_last_failure(set: Value) -> String {
+    let last_failure = backfilled("first", "03:00", "08:10", "failed");
+    json!({"v": 1, "uid": "u", "runs": [], "lastFailure": last_failure, "outstanding": set}).to_string()
+}
+
 fn failed_backfill() -> Case {
     Case::ours().history(json!([scheduled("03:00", "succeeded"), backfilled("first", "03:00", "08:10", "failed")]))
 }
@@ -38,24 +60,45 @@ fn explain_shows_the_newest_run_of_a_time() {
 }
 
 #[test]
-fn explain_advises_on_the_backfill_that_makes_the_cronjob_fail_even_if_only_the_incident_knows_it() {
+fn a_failed_backfill_is_outstanding_even_if_only_the_incident_or_the_set_knows_it() {
     let mut problem = backfilled("first", "08:00", "08:10", "failed");
     (problem["health"], problem["since"], problem["kinds"]) = (json!("Failing"), json!(at("08:10")), json!(["failed"]));
-    let forgotten =
-        Case::ours().annotated("history", &json!({"v": 1, "uid": "u", "runs": [], "problem": problem}).to_string());
-    for (case, time) in [(failed_backfill(), "03:00"), (forgotten.clone(), "08:00")] {
+    let in_incident = json!({"v": 1, "uid": "u", "runs": [], "problem": problem}).to_string();
+    let in_set = json!({"v": 1, "uid": "u", "runs": [], "outstanding": stored_set(&["08:00"])}).to_string();
+    let with_history = |history: &str| Case::ours().annotated("history", history);
+    for (case, time) in
+        [(failed_backfill(), "03:00"), (with_history(&in_incident), "08:00"), (with_history(&in_set), "08:00")]
+    {
+        assert_eq!(outstanding(&case, "08:30"), [time]);
         for asked in [None, Some(at(time))] {
             let explanation = case.snapshot().explain(as_of("08:30"), asked, &Evidence::default());
-            assert_eq!(explanation.cron_job.health, Health::Failing);
+            assert_eq!(explanation.cron_job.health, Health::Incomplete);
             let lines = lines(explanation);
-            assert!(lines.last().is_some_and(|line| line.ends_with(&backfill(time, time))), "{lines:#?}");
+            assert!(lines.last().is_some_and(|line| line.ends_with(BACKFILL_FAILED)), "{lines:#?}");
         }
     }
-    let listed = forgotten.snapshot().runs_of_request("first", as_of("08:30"), &Evidence::default());
-    assert_eq!(Vec::from_iter(listed.iter().map(|run| run.outcome)), [RunOutcome::Failed]);
-    // Nothing updates the history of a CronJob that has been released.
-    let later = forgotten.job("09:00", Some(("Complete", "09:05")));
-    assert_eq!(later.snapshot().summary(as_of("09:30"), &Evidence::default()).health, Health::Healthy);
+    for history in [in_incident, in_set] {
+        let health_after_success = |case: Case| {
+            let case = case.annotated("history", &history).job("09:00", Some(("Complete", "09:05")));
+            (case.snapshot().summary(as_of("09:30"), &Evidence::default()).health, outstanding(&case, "09:30").len())
+        };
+        assert_eq!(health_after_success(Case::ours()), (Health::Incomplete, 1));
+        let released = Case::built_in().job("08:00", Some(("Complete", "08:05")));
+        assert_eq!(health_after_success(released), (Health::Healthy, 0));
+    }
+}
+
+#[test]
+fn a_stored_set_counts_instead_of_the_entries() {
+    let runs = json!([backfilled("first", "03:00", "08:10", "failed")]);
+    for times in [&[][..], &["02:00", "05:00"]] {
+        let history = json!({"v": 1, "uid": "u", "runs": runs, "outstanding": stored_set(times)});
+        let case = Case::ours().annotated("history", &history.to_string());
+        assert_eq!(outstanding(&case, "08:30"), times);
+        let lines = lines(case.explain("08:30", "03:00"));
+        let found = ["Its scheduled time is not outstanding", BACKFILL_FAILED].map(|part| count(&lines, part));
+        assert_eq!(found, [1, usize::from(!times.is_empty())], "{lines:#?}");
+    }
 }
 
 #[test]
@@ -67,25 +110,22 @@ fn trigger_failed_leaves_out_a_failed_backfill_but_not_the_scheduled_failure_bes
 }
 
 #[test]
-fn trigger_failed_knows_a_backfill_of_which_only_the_last_failure_is_left() {
-    let history =
-        json!({"v": 1, "uid": "u", "runs": [], "lastFailure": backfilled("first", "03:00", "08:10", "failed")});
-    let mut case =
-        Case::run_by(FIELD_MANAGER).spec("schedule", "0 12 * * *").annotated("history", &history.to_string());
-    case.cronjob["status"] = json!({});
-    let unrepaired = case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap();
-    assert_eq!(unrepaired.hindrance, Some(Hindrance::Outstanding));
+fn trigger_failed_knows_a_backfill_of_which_only_the_last_failure_is_left_if_its_time_is_outstanding() {
+    let hindrance = |set: Value| {
+        let case = Case::run_by(FIELD_MANAGER).spec("schedule", "0 12 * * *");
+        let mut case = case.annotated("history", &with_last_failure(set));
+        case.cronjob["status"] = json!({});
+        case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).map(|unrepaired| unrepaired.hindrance)
+    };
+    assert_eq!(hindrance(stored_set(&["03:00"])), Some(Some(Hindrance::Outstanding)));
+    assert_eq!([hindrance(stored_set(&[])), hindrance(Value::Null)], [None, None]);
 }
 
 #[test]
-fn a_failure_that_has_left_the_history_may_have_been_repaired_unseen() {
-    let history =
-        json!({"v": 1, "uid": "u", "runs": [], "lastFailure": backfilled("first", "03:00", "08:10", "failed")});
-    let dropped = Case::ours().annotated("history", &history.to_string());
-    for (case, has_condition) in [(dropped, true), (failed_backfill(), false)] {
-        let last = lines(case.explain("08:30", "03:00")).pop().unwrap();
-        assert!(last.ends_with(&backfill("03:00", "03:00")), "{last}");
-        assert_eq!(last.contains("unless that has been done"), has_condition, "{last}");
+fn a_failure_that_has_left_the_history_gets_a_command_only_if_the_set_has_its_time() {
+    for (set, expected) in [(stored_set(&["03:00"]), [1, 0]), (stored_set(&[]), [0, 1]), (Value::Null, [0, 1])] {
+        let lines = lines(Case::ours().annotated("history", &with_last_failure(set)).explain("08:30", "03:00"));
+        assert_eq!(["backfill c", "is not outstanding"].map(|part| count(&lines, part)), expected, "{lines:#?}");
     }
 }
 
@@ -113,17 +153,20 @@ fn explain_names_a_manual_run_without_claiming_that_it_came_after_the_failed_job
 #[test]
 fn with_missed_runs_all_only_a_run_for_the_same_time_makes_up_for_a_run() {
     let manual = json!({"at": at("08:20"), "request": "again", "job": "again", "result": "succeeded"});
-    let advice =
-        |runs: Value| lines(Case::ours().annotated("missed-runs", "all").history(runs).explain("08:50", "03:00"));
-    for (lost, from, to, other_times) in [
-        (scheduled("03:00", "failed"), "03:00", "03:00", &[][..]),
-        (skipped("02:00", "04:00", "Deadline"), "02:00", "04:00", &["02:00", "04:00"][..]),
+    let with_runs = |runs: Value| Case::ours().annotated("missed-runs", "all").history(runs);
+    for (lost, times, other_times) in [
+        (scheduled("03:00", "failed"), &["03:00"][..], &[][..]),
+        (skipped("02:00", "04:00", "Deadline"), &["02:00", "03:00", "04:00"], &["02:00", "04:00"]),
     ] {
-        let lines = advice(json!([lost, manual]));
-        assert!(lines.last().unwrap().ends_with(&backfill(from, to)), "{lines:#?}");
-        let lines = advice(json!([lost, backfilled("first", "03:00", "08:10", "succeeded")]));
-        assert_eq!(count(&lines, "backfill c"), other_times.len(), "{lines:#?}");
-        assert!(other_times.iter().all(|time| count(&lines, &backfill(time, time)) == 1), "{lines:#?}");
+        for (success, left) in
+            [(manual.clone(), times), (backfilled("first", "03:00", "08:10", "succeeded"), other_times)]
+        {
+            let case = with_runs(json!([lost, success]));
+            assert_eq!(outstanding(&case, "08:50"), left);
+            let lines = lines(case.explain("08:50", "03:00"));
+            let commands = ["backfill c", BACKFILL_FAILED].map(|part| count(&lines, part));
+            assert_eq!(commands, [usize::from(!left.is_empty()); 2], "{lines:#?}");
+        }
     }
 }
 
@@ -133,7 +176,8 @@ fn with_missed_runs_all_a_manual_run_does_not_make_up_for_a_missed_range() {
     let case =
         Case::ours().annotated("missed-runs", "all").history(json!([skipped("09:00", "11:00", "Deadline"), manual]));
     let lines = lines(case.snapshot().explain(as_of("11:30"), None, &Evidence::default()));
-    assert!(lines.last().unwrap().ends_with(&backfill("09:00", "11:00")), "{lines:#?}");
+    assert!(lines.last().unwrap().ends_with(BACKFILL_FAILED), "{lines:#?}");
+    assert_eq!(outstanding(&case, "11:30"), ["09:00", "10:00", "11:00"]);
 }
 
 #[test]
@@ -161,9 +205,9 @@ fn an_upstream_with_missed_runs_all_gets_no_backfill_of_a_time_that_starts_by_it
     let suspended = named("extract", json!({})).spec("suspend", true);
     let running = started(named("extract", json!({})), "09:00", true).spec("suspend", true);
     for (upstream, expected) in [
-        (oom_killed(), "backfill extract -n n --from 2026-03-02T09:00:00Z --to 2026-03-02T09:00:00Z"),
-        (suspended, "starts by itself once the CronJob is resumed."),
-        (running, "(Running)."),
+        (oom_killed(), "backfill extract -n n --failed"),
+        (suspended, "To let extract catch up, which releases this run: resume extract -n n"),
+        (running, "Start no other run. A success of extract for that time releases this one."),
     ] {
         let snapshot = first_of(&[waiting("load", "extract"), upstream.annotated("missed-runs", "all")]);
         let lines = lines(snapshot.explain(as_of("09:30"), None, &Evidence::default()));

@@ -1,11 +1,9 @@
 //! How the advice makes up for a run, in the cases that the table in `tests/commands/advice` does not have.
 
+use super::backfills::{BACKFILL_FAILED, outstanding};
 use super::stuck::{count, lines};
 use super::waiting::{first_of, named, oom_killed, started, waiting};
 use super::*;
-use crate::query::analysis::Analysis;
-use crate::query::make_up::MakeUp;
-use crate::query::steps::Steps;
 
 fn advice(case: &Case, now: &str, time: &str) -> Vec<String> {
     lines(case.explain(now, time))
@@ -17,7 +15,7 @@ fn failed() -> Case {
 
 /// The entry of a run of the backfill `id`.
 fn backfilled(id: &str, time: &str, result: &str) -> Value {
-    json!({"at": at(time), "request": id, "result": result, "delay": 20_000})
+    json!({"at": at(time), "request": id, "result": result, "delay": 20_000, "duration": 5})
 }
 
 #[test]
@@ -79,8 +77,8 @@ fn only_a_run_for_the_same_time_makes_up_for_one_time_of_a_backfill() {
     let first = backfilled("first", "03:00", "failed");
     let manual = json!({"at": at("08:20"), "request": "again", "job": "again", "result": "succeeded"});
     let others = Case::ours().history(json!([first, backfilled("first", "04:00", "succeeded"), manual]));
-    let expected = "Backfill only this time, and add the variables of its request with --env: \
-        backfill c -n n --from 2026-03-02T03:00:00Z --to 2026-03-02T03:00:00Z";
+    let expected = "1 scheduled time is outstanding: 2026-03-02T03:00:00Z. The command dismiss gives it up. To run it \
+        once the cause is fixed, with the --env of its backfill if there was any: backfill c -n n --failed";
     assert_eq!(advice(&others, "08:50", "03:00").last().unwrap(), expected);
 
     let mut second = backfilled("second", "03:00", "succeeded");
@@ -94,12 +92,9 @@ fn only_a_run_for_the_same_time_makes_up_for_one_time_of_a_backfill() {
 fn a_success_from_before_a_backfill_does_not_make_up_for_it() {
     let scheduled = json!({"at": at("03:00"), "result": "succeeded", "delay": 1, "duration": 60});
     let case = Case::ours().history(json!([scheduled, backfilled("again", "03:00", "failed")]));
-    let snapshot = case.snapshot();
-    let evidence = Evidence::default();
-    let analysis = Analysis::new(&snapshot, as_of("08:50"), &evidence);
-    let backfill = analysis.recorded.iter().find(|run| run.request.is_some()).unwrap();
-    let make_up = analysis.make_up(backfill, &Steps::default());
-    assert!(matches!(make_up, MakeUp::RepeatBackfill(time, _) if time == at("03:00")), "{make_up:?}");
+    assert_eq!(outstanding(&case, "08:50"), ["03:00"]);
+    let lines = lines(case.snapshot().explain(as_of("08:50"), None, &Evidence::default()));
+    assert!(lines.last().unwrap().ends_with(BACKFILL_FAILED), "{lines:#?}");
 }
 
 #[test]
@@ -145,5 +140,15 @@ fn the_advice_to_raise_a_deadline_names_where_it_is_set() {
     ] {
         let lines = advice(&case, "09:30", "09:00");
         assert_eq!(count(&lines, &format!("Raise the starting deadline {field} ")), 1, "{lines:#?}");
+    }
+}
+
+#[test]
+fn missed_runs_all_is_recommended_with_its_lasting_alert_and_only_if_it_is_not_set() {
+    let superseded = Case::ours().history(json!([skipped("06:00", "07:00", "Superseded")]));
+    for (case, expected) in [(superseded.clone(), 1), (superseded.annotated("missed-runs", "all"), 0)] {
+        let lines = advice(&case, "08:30", "07:00");
+        let parts = ["missed-runs=all", "CronJobIncomplete, which stays until that time has run or is dismissed"];
+        assert_eq!(parts.map(|part| count(&lines, part)), [expected; 2], "{lines:#?}");
     }
 }
