@@ -19,7 +19,7 @@ fn groups(help: &str) -> Vec<String> {
 fn the_help_groups_the_commands_by_task_and_mentions_alerts() {
     let expected = [
         "Inspect CronJobs: list explain history logs dashboard",
-        "Start and pause runs: trigger backfill pause resume",
+        "Start and pause runs: trigger backfill dismiss pause resume",
         "Try schedules and manifests: next lint sandbox",
         "Adopt CronJobs: adopt release doctor",
         "Run the controller: run config",
@@ -38,7 +38,7 @@ fn the_help_of_the_plugin_has_no_empty_group() {
     let help = Command::new(env!("CARGO_BIN_EXE_kubectl-cron")).env_clear().arg("--help").output().unwrap();
     let expected = [
         "Inspect CronJobs: list explain history logs dashboard",
-        "Start and pause runs: trigger backfill pause resume",
+        "Start and pause runs: trigger backfill dismiss pause resume",
         "Try schedules and manifests: next lint",
         "Adopt CronJobs: adopt release doctor",
         "Other commands: completions help",

@@ -79,7 +79,8 @@ fn assert_has(text: &str, part: &str) {
 fn examples_name_the_program_as_it_was_invoked() {
     let shell = Shell::new();
     for program in ["kubectl cron", "kubectl-cron", "./cronjob-controller"] {
-        for command in "list history explain logs trigger backfill pause lint next adopt release doctor".split(' ') {
+        let commands = "list history explain logs trigger backfill dismiss pause lint next adopt release doctor";
+        for command in commands.split(' ') {
             let help = shell.run(0, &format!("{program} {command} --help"));
             let examples = help.split_once("\nExample").unwrap().1;
             let mentions = examples.matches(&format!(" {program} {command} ")).count();
@@ -138,6 +139,27 @@ fn migration_commands_and_connection_flags_are_completed() {
         assert_eq!(shell.run(0, &format!("kubectl_complete-cron {words}")), format!("{candidate}\n:4\n"));
     }
     assert_has(&shell.run(0, "kubectl cron completions bash"), "--hand-back-jobs");
+}
+
+#[test]
+fn backfill_failed_and_dismiss_have_examples_and_are_completed() {
+    let shell = Shell::new();
+    let _server = shell.start_server();
+    assert_has(&shell.run(0, "kubectl cron backfill --help"), "kubectl cron backfill report --failed");
+    assert_has(&shell.run(2, "kubectl cron backfill export"), "--from");
+    for (words, candidate) in [
+        ("dis", "dismiss"),
+        ("dismiss --fr", "--from"),
+        ("dismiss --dry", "--dry-run"),
+        ("dismiss --cluster sandbox --user ada ex", "export"),
+        ("backfill --fa", "--failed"),
+        ("backfill --cluster sandbox --user ada --failed ex", "export"),
+    ] {
+        assert_eq!(shell.run(0, &format!("kubectl_complete-cron {words}")), format!("{candidate}\n:4\n"));
+    }
+    for name in ["bash", "zsh", "fish"] {
+        assert_has(&shell.run(0, &format!("kubectl cron completions {name}")), "dismiss");
+    }
 }
 
 #[test]

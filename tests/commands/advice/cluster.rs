@@ -1,5 +1,6 @@
-//! The sandbox with the controllers and one CronJob, `default/task`, in virtual time. This file also stands in for the
-//! Job controller and the kubelet, because the sandbox's own cannot keep a container from starting.
+//! The sandbox with the controllers and CronJobs in the namespace `default`, in virtual time. Most tests have one,
+//! `task`. This file also stands in for the Job controller and the kubelet, because the sandbox's own cannot keep a
+//! container from starting.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -68,7 +69,7 @@ impl Work {
     fn of(job: &Value, missed_runs: MissedRuns) -> Self {
         let variables = container(job)["env"].as_array().cloned().unwrap_or_default();
         let variable = |name: &str| variables.iter().find(|variable| variable["name"] == name);
-        let time = variable("CRONJOB_SCHEDULED_TIME").map(|time| time_in(&time["value"]));
+        let time = scheduled_time(job);
         if let (MissedRuns::All, Some(time)) = (missed_runs, time) {
             return Self::Period(time);
         }
@@ -84,6 +85,26 @@ impl Work {
 
 fn container(job: &Value) -> &Value {
     &job["spec"]["template"]["spec"]["containers"][0]
+}
+
+fn scheduled_time(job: &Value) -> Option<WallTime> {
+    let variable = container(job)["env"].as_array()?.iter().find(|it| it["name"] == "CRONJOB_SCHEDULED_TIME")?;
+    Some(time_in(&variable["value"]))
+}
+
+/// Whether the scheduled time of `job` is among the arguments of its container, which makes it fail.
+fn has_bad_time(job: &Value) -> bool {
+    let mut bad_times = container(job)["args"].as_array().into_iter().flatten();
+    bad_times.any(|time| Some(time_in(time)) == scheduled_time(job))
+}
+
+/// A Job that has succeeded for a scheduled time.
+#[derive(Clone, Debug)]
+pub(super) struct Success {
+    pub(super) cronjob: String,
+    pub(super) time: WallTime,
+    pub(super) start: WallTime,
+    pub(super) end: WallTime,
 }
 
 fn time_in(value: &Value) -> WallTime {
@@ -111,11 +132,24 @@ pub(super) struct Cluster {
     /// The revision at which the Jobs were last looked at, and when the next of them ends.
     seen: (u64, Option<WallTime>),
     successes: BTreeMap<Work, usize>,
+    succeeded_jobs: Vec<Success>,
 }
 
 impl Cluster {
     /// Returns once the run of 07:50 has succeeded. That success is not counted.
     pub(super) async fn start(mode: Mode, missed_runs: MissedRuns, cronjob: Value) -> Self {
+        let mut cluster = Self::with_cronjobs(mode, missed_runs, [cronjob]).await;
+        cluster.pass_until("07:52:00").await;
+        assert_eq!(Vec::from_iter(std::mem::take(&mut cluster.successes).into_values()), [1]);
+        cluster
+    }
+
+    /// Returns at 07:49:50, when the `cronjobs` have just been created.
+    pub(super) async fn with_cronjobs(
+        mode: Mode,
+        missed_runs: MissedRuns,
+        cronjobs: impl IntoIterator<Item = Value>,
+    ) -> Self {
         let clock = Clock::starting_at(at("07:49:50"));
         let sandbox = Sandbox::new(clock.clone(), 1, sandbox::Options { gc_every: TICK, ..Default::default() });
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -125,16 +159,27 @@ impl Cluster {
         let (server, stop) = (sandbox.clone(), shutdown.clone());
         tasks.spawn(async move { tokio::join!(server.serve(listener, stop.clone()), server.run_background(stop)) });
 
-        let (scheduler, seen, successes) = Default::default();
-        let mut cluster =
-            Self { sandbox, clock, mode, missed_runs, kubeconfig, tasks, shutdown, scheduler, seen, successes };
-        cluster.send(Method::POST, CRONJOBS, cronjob).await.unwrap();
+        let (scheduler, seen, successes, succeeded_jobs) = Default::default();
+        let mut cluster = Self {
+            sandbox,
+            clock,
+            mode,
+            missed_runs,
+            kubeconfig,
+            tasks,
+            shutdown,
+            scheduler,
+            seen,
+            successes,
+            succeeded_jobs,
+        };
+        for cronjob in cronjobs {
+            cluster.send(Method::POST, CRONJOBS, cronjob).await.unwrap();
+        }
         if mode == Mode::Observed {
             cluster.start_controller(Self::installed(), cluster.shutdown.clone());
         }
         cluster.start_scheduling();
-        cluster.pass_until("07:52:00").await;
-        assert_eq!(Vec::from_iter(std::mem::take(&mut cluster.successes).into_values()), [1]);
         cluster
     }
 
@@ -189,12 +234,31 @@ impl Cluster {
         self.successes.clone()
     }
 
+    /// The successes of `cronjob`, by their scheduled time.
+    pub(super) fn successes_of(&self, cronjob: &str) -> Vec<Success> {
+        let mut successes = Vec::from_iter(self.succeeded_jobs.iter().filter(|it| it.cronjob == cronjob).cloned());
+        successes.sort_by_key(|success| success.time);
+        successes
+    }
+
+    pub(super) fn annotations(&self) -> Value {
+        let cronjob = self.sandbox.get(find("batch", "v1", "cronjobs").unwrap(), "default", "task").unwrap();
+        cronjob["metadata"]["annotations"].clone()
+    }
+
     async fn send(&self, method: Method, path: &str, body: Value) -> Result<Value, Value> {
         request(&self.sandbox.client(), method, path, &body).await
     }
 
     pub(super) async fn patch(&self, patch: Value) {
         self.send(Method::PATCH, &format!("{CRONJOBS}/task"), patch).await.unwrap();
+    }
+
+    /// Lets the new Jobs of `cronjob` fail for these scheduled `times` only.
+    pub(super) async fn set_bad_times(&self, cronjob: &str, times: &[WallTime]) {
+        let pod = json!({"containers": [{"name": "work", "image": Fault::None.image(), "args": times}]});
+        let patch = json!({"spec": {"jobTemplate": {"spec": {"template": {"spec": pod}}}}});
+        self.send(Method::PATCH, &format!("{CRONJOBS}/{cronjob}"), patch).await.unwrap();
     }
 
     pub(super) async fn set_fault(&self, fault: Fault) {
@@ -242,7 +306,12 @@ impl Cluster {
         }
     }
 
-    async fn tick(&mut self) {
+    /// Whether a Job is working, or an object has changed since the Jobs were last looked at.
+    pub(super) fn is_busy(&self) -> bool {
+        self.seen.1.is_some() || self.sandbox.with_store(Store::revision) != self.seen.0
+    }
+
+    pub(super) async fn tick(&mut self) {
         tokio::time::sleep(TICK / 2).await;
         let revision = self.sandbox.with_store(Store::revision);
         let (seen_revision, next_end) = self.seen;
@@ -301,13 +370,17 @@ impl Cluster {
         let (work, start, now) = (Work::of(&job, self.missed_runs), job["status"]["startTime"].clone(), self.now());
         let is_spared = matches!(work, Work::Backfill(time) if time != at(BACKFILLED[1]));
         let exit = |code: i32, reason: &str| json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": start, "finishedAt": now}});
-        if container(&job)["image"] == Fault::Exits.image() && !is_spared {
+        if container(&job)["image"] == Fault::Exits.image() && !is_spared || has_bad_time(&job) {
             let failed = json!({"type": "Failed", "status": "True", "reason": "BackoffLimitExceeded", "lastTransitionTime": now});
             let status = json!({"startTime": start, "failed": 1, "conditions": [failed]});
             self.store_statuses(job, status, "Failed", exit(1, "Error"));
             return;
         }
         *self.successes.entry(work).or_default() += 1;
+        if let Some(time) = scheduled_time(&job) {
+            let cronjob = job["metadata"]["ownerReferences"][0]["name"].as_str().unwrap().to_owned();
+            self.succeeded_jobs.push(Success { cronjob, time, start: time_in(&start), end: now });
+        }
         let complete = json!({"type": "Complete", "status": "True", "lastTransitionTime": now});
         let status = json!({"startTime": start, "completionTime": now, "succeeded": 1, "conditions": [complete]});
         self.store_statuses(job, status, "Succeeded", exit(0, "Completed"));

@@ -2,9 +2,12 @@
 //! with a problem, does what the advice says, and counts which work has succeeded how often.
 //!
 //! `CRONJOB_ADVICE_BINARY` names another build whose commands to test. `CRONJOB_ADVICE_ROWS` selects the rows whose
-//! description has all of its words. The rows of `periods` are a test of their own.
+//! description has all of its words. The rows of `periods` are a test of their own, and `outstanding` and `chain` have
+//! single stories.
 
+mod chain;
 mod cluster;
+mod outstanding;
 mod periods;
 mod rows;
 mod user;

@@ -156,8 +156,8 @@ async fn repair(row: PeriodRow, user: &mut User) -> Result<(), String> {
     if succeeded != expected {
         return Err(format!("{succeeded:?} succeeded instead of {expected:?}"));
     }
-    if !rerun.contains("is left out") || !rerun.contains("explain task") {
-        return Err(format!("trigger --failed does not point to explain: {rerun}"));
+    if !rerun.contains("is left out") || !rerun.contains("backfill task -n default --failed") {
+        return Err(format!("trigger --failed does not name backfill --failed: {rerun}"));
     }
     // A failure that returns after a success flaps, and only further scheduled runs end that.
     let summary = &explanation["cronJob"];

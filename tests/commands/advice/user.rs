@@ -1,6 +1,6 @@
 //! A user who does what `explain` says, line by line: they paste each command, and act on the sentences.
 
-use std::process::{Command, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
@@ -45,6 +45,49 @@ impl User {
 
     /// Runs the binary with `arguments`, and returns its output.
     pub(super) async fn run(&mut self, arguments: &str) -> Result<String, String> {
+        let process = self.spawn(arguments);
+        let output = self.output_of(process, false).await;
+        if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr).trim().to_owned()) }
+    }
+
+    /// Runs the binary, which must exit with `code`, and returns its stdout and stderr. With `--wait`, the Jobs go on
+    /// working meanwhile.
+    pub(super) async fn expect(&mut self, code: i32, arguments: &str) -> String {
+        let process = self.spawn(arguments);
+        let output = self.output_of(process, arguments.contains("--wait")).await;
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        println!("$ {arguments}\n{printed}");
+        assert_eq!(output.status.code(), Some(code), "{arguments}\n{printed}");
+        printed
+    }
+
+    pub(super) async fn json(&mut self, arguments: &str) -> Value {
+        self.run(&format!("{arguments} -o json")).await.unwrap().parse().unwrap()
+    }
+
+    /// Starts all `commands` before it waits for any. They must succeed. Returns their outputs.
+    pub(super) async fn run_at_once(&mut self, commands: &[&str]) -> Vec<String> {
+        let processes = Vec::from_iter(commands.iter().map(|arguments| self.spawn(arguments)));
+        let mut outputs = Vec::new();
+        for process in processes {
+            let output = self.output_of(process, false).await;
+            assert!(output.status.success(), "{}", text(&output.stderr));
+            outputs.push(text(&output.stdout));
+        }
+        outputs
+    }
+
+    /// The arguments of the commands that `explain` advises with these `arguments`, apart from those that only read.
+    pub(super) async fn advised_changes(&mut self, arguments: &str) -> Vec<String> {
+        let explanation = self.json(&format!("explain {arguments}")).await;
+        let commands = explanation["advice"].as_array().unwrap().iter().filter_map(|advice| advice["command"].as_str());
+        let commands = commands.map(|command| command.split_once(' ').unwrap().1.to_owned());
+        let only_reads =
+            |command: &str| ["logs", "describe", "doctor", "explain"].iter().any(|it| command.starts_with(it));
+        commands.filter(|command| !only_reads(command) && !command.contains("keep-output")).collect()
+    }
+
+    fn spawn(&mut self, arguments: &str) -> mpsc::Receiver<Output> {
         self.transcript.push(format!("{} $ {arguments}", self.cluster.now().format("%T")));
         let program = std::env::var_os("CRONJOB_ADVICE_BINARY");
         let mut command = Command::new(program.unwrap_or(env!("CARGO_BIN_EXE_cronjob-controller").into()));
@@ -52,17 +95,22 @@ impl User {
         command.args(shlex::split(arguments).unwrap());
         let (sender, receiver) = mpsc::channel();
         std::thread::spawn(move || sender.send(command.output().unwrap()));
-        let receiver = Arc::new(Mutex::new(receiver));
-        let output = loop {
+        receiver
+    }
+
+    async fn output_of(&mut self, process: mpsc::Receiver<Output>, runs_jobs: bool) -> Output {
+        let receiver = Arc::new(Mutex::new(process));
+        loop {
+            let is_busy = runs_jobs && self.cluster.is_busy();
+            let (receiver, timeout) = (receiver.clone(), if is_busy { STEP / 10 } else { STEP });
             // Paused time stands still during a blocking task, while the sandbox goes on serving.
-            let receiver = receiver.clone();
-            match tokio::task::spawn_blocking(move || receiver.lock().unwrap().recv_timeout(STEP)).await.unwrap() {
-                Ok(output) => break output,
+            match tokio::task::spawn_blocking(move || receiver.lock().unwrap().recv_timeout(timeout)).await.unwrap() {
+                Ok(output) => return output,
+                Err(mpsc::RecvTimeoutError::Timeout) if is_busy => self.cluster.tick().await,
                 Err(mpsc::RecvTimeoutError::Timeout) => tokio::time::sleep(STEP).await,
                 Err(mpsc::RecvTimeoutError::Disconnected) => panic!("the binary could not be started"),
             }
-        };
-        if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr).trim().to_owned()) }
+        }
     }
 
     /// Runs `explain` with `flags`, follows its advice, and returns its output.
@@ -117,7 +165,7 @@ impl User {
                 if sentence.contains("Wait until the requested runs have ended") {
                     self.cluster.pass_until_idle().await;
                 }
-                let variables = if sentence.contains("add the variables") { " --env MODE=trial" } else { "" };
+                let variables = if sentence.contains("--env") { " --env MODE=trial" } else { "" };
                 self.run(&(words[1..].join(" ") + variables)).await?;
             }
             _ => return Err(format!("the test cannot run {command}")),

@@ -10,12 +10,14 @@ use cronjob_controller::controllers::REGISTRY;
 
 use crate::support::process::{Running, api_server, binary};
 
-/// A gauge shows its labels only in a sample. So one CronJob succeeds, one is invalid, and one waits for a pool.
+/// A gauge shows its labels only in a sample. So one CronJob succeeds, one is invalid, one has an outstanding time, and
+/// one waits for a pool.
 fn cronjobs() -> String {
     let succeeding = cronjob("succeeding", "", "complete");
     let invalid = cronjob("invalid", "cronjob-controller.dev/jitter: soon", "complete");
+    let incomplete = cronjob("incomplete", "cronjob-controller.dev/missed-runs: all", "fail");
     let [first, second] = ["first", "second"].map(|name| cronjob(name, "cronjob-controller.dev/pool: db", "hang"));
-    [succeeding, invalid, first, second].join("---")
+    [succeeding, invalid, incomplete, first, second].join("---")
 }
 
 fn cronjob(name: &str, annotation: &str, outcome: &str) -> String {
@@ -31,7 +33,7 @@ spec:
       annotations:
         sandbox.cronjob-controller.dev/duration: 1s
         sandbox.cronjob-controller.dev/outcome: {outcome}
-    spec: {{template: {{spec: {{restartPolicy: Never, containers: [{{name: c, image: c}}]}}}}}}
+    spec: {{backoffLimit: 0, template: {{spec: {{restartPolicy: Never, containers: [{{name: c, image: c}}]}}}}}}
 "#
     )
 }

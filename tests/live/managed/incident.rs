@@ -159,4 +159,9 @@ async fn a_pause_after_failures_is_explained_and_resumed(plane: &ControlPlane, d
     assert_has(&plane.cron(1, "trigger broken --wait"), "backoff limit");
     assert_has(&plane.cron(1, "backfill broken --from 1d --wait"), "backoff limit");
     assert_eq!(next_run(), json!(due + TimeDelta::days(1)));
+
+    let outstanding = || plane.cron_column("list broken", "outstanding")[0].take();
+    assert_eq!(outstanding(), json!({"count": 1, "times": [due]}));
+    assert_has(&plane.cron(0, "dismiss broken"), "dismissed: 1 outstanding time");
+    assert_eq!(outstanding(), json!(null));
 }

@@ -91,7 +91,9 @@ fn a_run_that_is_still_due_is_not_set_off(plane: &ControlPlane) {
 }
 
 fn commands_that_need_our_controller_say_so(plane: &ControlPlane) {
-    for line in ["pause complete --until 2d", "backfill complete --from 2d"] {
+    for line in
+        ["pause complete --until 2d", "backfill complete --from 2d", "backfill complete --failed", "dismiss complete"]
+    {
         assert!(!refuses(plane, line));
         with_our_lease(plane, || assert!(refuses(plane, line)));
     }

@@ -118,6 +118,7 @@ fn annotations_and_labels_must_be_valid_and_on_the_cronjob() {
         (annotated(CRONJOB, "cronjob-controler.dev/dst: once"), "ignored-annotation", "prefix"),
         (annotated(CRONJOB, "cronjob-controller.io/dst: once"), "ignored-annotation", "prefix"),
         (annotated(CRONJOB, "@/missed-runs-limit: '5'"), "ignored-annotation", "without missed-runs: all"),
+        (annotated(CRONJOB, "@/missed-runs-limit: '5'"), "ignored-annotation", "CronJobIncomplete, which stays until"),
         (annotated(CRONJOB, "@/managed: 'true'"), "misplaced-metadata", "CronJob's metadata.labels"),
         (with_metadata(CRONJOB, "labels: {@/jitter: 5m}"), "misplaced-metadata", "CronJob's metadata.annotations"),
         (with_metadata(CRONJOB, "labels: {@/managed: 'True', @/metric: a}"), "ignored-label ignored-label", "True"),
