@@ -13,6 +13,7 @@ mod manifests;
 mod neighbours;
 mod notifications;
 mod oracle;
+mod outstanding;
 mod people;
 mod policies;
 mod queues;
@@ -94,7 +95,10 @@ impl Subject for CronJobs {
 
     fn judge(plan: &Plan<Self>, entries: &[Entry]) -> (Vec<Violation>, Tally) {
         let (violations, tally) = oracle::judge(plan, entries);
-        ([violations, notifications::judge(plan.seed, entries)].concat(), tally)
+        let crons = policies::crons(plan);
+        let schedule = |name: &str, range| crons.iter().find(|cron| cron.named.name == name).unwrap().times(range);
+        let (of_lost_times, Tally { cases, .. }) = outstanding::judge(plan, entries, &schedule);
+        ([violations, of_lost_times, notifications::judge(plan.seed, entries)].concat(), Tally { cases, ..tally })
     }
 }
 

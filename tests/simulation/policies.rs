@@ -3,6 +3,8 @@
 #[path = "../support/policy_case.rs"]
 pub(crate) mod case;
 
+use std::ops::RangeInclusive;
+
 use chrono::TimeDelta;
 use chrono_tz::Tz;
 use serde_json::{Value, json};
@@ -10,7 +12,7 @@ use serde_json::{Value, json};
 use self::case::{PolicyCase, Time};
 use crate::CronJobs;
 use crate::deeds::{Api, Deed, Named};
-use crate::engine::{Dice, MINUTE, Ms, Plan};
+use crate::engine::{Dice, MINUTE, Ms, Plan, Wall};
 use crate::manifests::manifest;
 use crate::people::CronSpec;
 
@@ -18,6 +20,8 @@ pub(crate) const NAMESPACE: &str = "policies";
 pub(crate) const MAX_DURATION: Ms = 20 * MINUTE;
 pub(crate) const FAILURES: usize = 3;
 const EDITS: u64 = 3;
+/// The beginning of the id of each `failed A..B` and `dismiss A..B`.
+pub(crate) const REPAIR_ID: &str = "repair";
 
 /// Whether the controllers run in marked mode.
 pub(crate) fn is_marked(seed: u64) -> bool {
@@ -27,7 +31,7 @@ pub(crate) fn is_marked(seed: u64) -> bool {
 /// What a CronJob has besides its [`PolicyCase`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Short Jobs with TTL 0, manual runs and a backfill.
+    /// Short Jobs with TTL 0 of which some fail, manual runs, a backfill, repetitions and a dismissal.
     Requests,
     /// The same under Forbid.
     SerialRequests,
@@ -85,7 +89,7 @@ pub(crate) fn backfill_range(plan: &Plan<CronJobs>) -> [Time; 2] {
 
 pub(crate) fn deeds(plan: &Plan<CronJobs>) -> Vec<(Ms, Deed)> {
     let mut objects = vec![json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})];
-    let mut deeds = Vec::new();
+    let (mut deeds, mut dice) = (Vec::new(), Dice::new(plan.seed, "repairs"));
     let range = backfill_range(plan).map(|at| at.to_rfc3339()).join("..");
     for cron in crons(plan) {
         let mut object = cron.manifest();
@@ -106,12 +110,43 @@ pub(crate) fn deeds(plan: &Plan<CronJobs>) -> Vec<(Ms, Deed)> {
                 Deed::Edit { cron: cron.named.clone(), patch: json!({"metadata": {"annotations": annotations}}) },
             ));
         }
+        if !cron.requests.is_empty() {
+            deeds.extend(repairs(&mut dice, plan, &cron.named));
+        }
     }
     deeds.push((0, Deed::Apply(objects)));
     deeds
 }
 
+/// Requests that repeat or dismiss the outstanding times so far, each just as a fault begins.
+fn repairs(dice: &mut Dice, plan: &Plan<CronJobs>, cron: &Named) -> Vec<(Ms, Deed)> {
+    let [from, _] = backfill_range(plan);
+    let mut deeds = Vec::new();
+    for (number, word) in ["failed", "failed", "dismiss"].into_iter().enumerate() {
+        let at = if plan.troubles.is_empty() { MINUTE } else { dice.pick(&plan.troubles).at + dice.between(1, 2000) };
+        let at = at.min(plan.chaos - 1);
+        let to = plan.start + TimeDelta::minutes((at / MINUTE) as i64);
+        let request = format!("{word} {}..{}", from.to_rfc3339(), to.to_rfc3339());
+        let annotations = json!({format!("cronjob-controller.dev/run.{REPAIR_ID}{number}"): request});
+        deeds.push((at, Deed::Edit { cron: cron.clone(), patch: json!({"metadata": {"annotations": annotations}}) }));
+    }
+    deeds
+}
+
 impl PolicyCron {
+    /// Its scheduled times in `range` that every version of its policies allows.
+    pub(crate) fn times(&self, range: RangeInclusive<Wall>) -> Vec<Wall> {
+        let key = format!("{NAMESPACE}/{}", self.named.name);
+        let [from, to] = [range.start() - 1, *range.end()].map(|at| Time::from_timestamp_millis(at).unwrap());
+        let mut slots = self.case.slots(&key, from, to);
+        for (_, case) in &self.edits {
+            for (slot, edited) in slots.iter_mut().zip(case.slots(&key, from, to)) {
+                slot.is_allowed &= edited.is_allowed;
+            }
+        }
+        slots.iter().filter(|slot| slot.is_allowed).map(|slot| slot.scheduled.timestamp_millis()).collect()
+    }
+
     fn manifest(&self) -> Value {
         let (policy, duration, outcome, limit) = match self.kind {
             Kind::Requests => ("Allow", "2s", "complete", None),
@@ -123,6 +158,11 @@ impl PolicyCron {
         let spec = json!({"concurrencyPolicy": policy, "successfulJobsHistoryLimit": 0, "failedJobsHistoryLimit": 5});
         let annotations = json!({"sandbox.cronjob-controller.dev/duration": duration, "sandbox.cronjob-controller.dev/outcome": outcome});
         let mut object = manifest(&CronSpec { at: 0, named: self.named.clone(), spec, annotations, daily: 0 });
+        if !self.requests.is_empty() {
+            // The runner then fails some of its Jobs.
+            let annotations = &mut object["spec"]["jobTemplate"]["metadata"]["annotations"];
+            annotations.as_object_mut().unwrap().remove("sandbox.cronjob-controller.dev/outcome");
+        }
         match limit {
             Some((key, value)) => {
                 object["metadata"]["annotations"][format!("cronjob-controller.dev/{key}")] = value.into()

@@ -211,6 +211,8 @@ impl Judge<'_> {
         self.said.iter().filter_map(|&(at, channel, word)| {
             let mut moments = self.between(self.faults.said_since(at), at);
             let is_true = match (channel, word) {
+                // None of these CronJobs has a backfill or `missed-runs: all`.
+                ("CronJobIncomplete", _) | ("list", "Incomplete") => false,
                 ("list" | "counts", _) => true,
                 // An event is about its own run, however late it arrives.
                 ("event", _) => !matches!(word, "failed/Running" | "failed/Succeeded"),

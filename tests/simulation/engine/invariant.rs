@@ -29,6 +29,11 @@ pub(crate) enum Invariant {
     UpstreamFirst,
     NoStarvation,
 
+    // Outstanding times
+    NoTimeForgotten,
+    OnlyLostTimes,
+    Repetitions,
+
     // Alerts
     NoFalseAlert,
     NoMissingAlert,

@@ -20,6 +20,7 @@ mod versions;
 mod wishes;
 mod world;
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use cronjob_controller::clock::Clock;
@@ -126,4 +127,6 @@ pub(crate) struct Tally {
     /// Virtual time in which all was calm.
     pub(crate) calm: Ms,
     pub(crate) length: Ms,
+    /// How often the oracle met each case that it has a name for.
+    pub(crate) cases: BTreeMap<&'static str, u64>,
 }

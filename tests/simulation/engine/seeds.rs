@@ -1,6 +1,8 @@
 //! Runs the seeds that the environment selects, reports violations, and shrinks failing plans.
 
+use std::collections::BTreeMap;
 use std::hash::Hasher;
+use std::ops::Range;
 use std::process::Command;
 
 use rustc_hash::FxHasher;
@@ -56,6 +58,17 @@ pub(crate) fn check_regressions<S: Subject>(plans: &[(u64, u64)]) {
     let mut table = Table::of::<S>();
     let failures: Vec<_> = plans.iter().filter_map(|&(seed, hours)| try_seed::<S>(seed, hours, &mut table)).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+/// Runs these seeds, and returns how often the oracle met each case.
+///
+/// # Panics
+/// One of them fails.
+pub(crate) fn cases_of<S: Subject>(seeds: Range<u64>, hours: u64) -> BTreeMap<&'static str, u64> {
+    let mut table = Table::of::<S>();
+    let failures: Vec<_> = seeds.filter_map(|seed| try_seed::<S>(seed, hours, &mut table)).collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    table.into_cases()
 }
 
 /// What is run: as `SIM_COMMIT` says, for a binary that was built earlier, or as git knows these sources.

@@ -53,6 +53,9 @@ impl Table {
         self.sum.calm += tally.calm;
         self.sum.length += tally.length;
         self.sum.busiest = self.sum.busiest.max(tally.busiest);
+        for (case, count) in &tally.cases {
+            *self.sum.cases.entry(case).or_default() += count;
+        }
         for number in &record.acted {
             *self.troubles.entry(plan.troubles[*number].kind.name()).or_default() += 1;
         }
@@ -64,6 +67,10 @@ impl Table {
     /// Whether there was something to judge.
     pub(crate) fn has_substance(&self) -> bool {
         self.sum.done > 0 && self.sum.calm > 0
+    }
+
+    pub(crate) fn into_cases(self) -> BTreeMap<&'static str, u64> {
+        self.sum.cases
     }
 
     fn injected(&self) -> u64 {
@@ -119,6 +126,10 @@ impl fmt::Display for Table {
         }
         let list: Vec<String> = self.troubles.iter().map(|(name, count)| format!("{name} {count}")).collect();
         writeln!(f, "faults by kind: {}", list.join(", "))?;
+        if !sum.cases.is_empty() {
+            let list: Vec<String> = sum.cases.iter().map(|(case, count)| format!("{case} {count}")).collect();
+            writeln!(f, "cases: {}", list.join(", "))?;
+        }
         if found > 0 {
             writeln!(f, "violations by invariant: {:?}", self.violations)?;
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, NaiveDate, Utc};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::Oracle;
 use super::facts::{End, Job, Wall, text};
@@ -34,6 +35,8 @@ struct Record {
     trimmed: Option<DateTime<Utc>>,
     runs: Vec<Entry>,
     days: Option<Days>,
+    #[serde(default)]
+    outstanding: BTreeMap<String, IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -109,9 +112,13 @@ impl Oracle {
             wrong = wrong
                 .or_else(|| missing_entry(cron, &record, from..at.saturating_sub(SECOND), times.wall(leader, from)));
         }
+        let (key, history) = (cron.key.clone(), cron.version().history.clone());
         if let Some(wrong) = wrong {
-            let what = format!("the history {wrong}: {:?}", cron.version().history);
-            self.blame(Invariant::RunHistory, at, &cron.key.clone(), what);
+            self.blame(Invariant::RunHistory, at, &key, format!("the history {wrong}: {history:?}"));
+        }
+        if !record.outstanding.is_empty() {
+            let what = format!("it has outstanding times without a backfill or missed-runs: all: {history:?}");
+            self.blame(Invariant::OnlyLostTimes, at, &key, what);
         }
     }
 }

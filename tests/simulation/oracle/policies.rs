@@ -10,7 +10,7 @@ use super::facts::{Job, Version, Wall, text};
 use crate::CronJobs;
 use crate::engine::{Changed, Entry, Invariant, Ms, Plan, SECOND, Times, Violation, What};
 use crate::policies::case::Slot;
-use crate::policies::{FAILURES, Kind, MAX_DURATION, NAMESPACE, PolicyCron, backfill_range, crons};
+use crate::policies::{FAILURES, Kind, MAX_DURATION, NAMESPACE, PolicyCron, REPAIR_ID, backfill_range, crons};
 
 struct Watched {
     cron: PolicyCron,
@@ -19,6 +19,8 @@ struct Watched {
     /// How many slots were checked for their Job.
     checked: usize,
     requested: usize,
+    /// The Jobs of `failed A..B`. The oracle of outstanding times judges their number.
+    repeated: usize,
     names: BTreeSet<String>,
     started: BTreeSet<Wall>,
     /// The creation time of each unfinished Job, by the server's clock and by the fastest replica's.
@@ -83,7 +85,7 @@ impl Watched {
             let slots = case.slots(&key, plan.start, end);
             Policies { current: from..until, catches_up: case.missed_runs == "all" && case.limit > slots.len(), slots }
         });
-        Self { versions: versions.collect(), cron, checked, requested, names, started, running }
+        Self { versions: versions.collect(), cron, checked, requested, repeated: 0, names, started, running }
     }
 
     fn on_changed(&mut self, times: &Times, at: Ms, changed: &Changed) -> Result<(), String> {
@@ -98,6 +100,8 @@ impl Watched {
         }
         let (job, name) = (Job::read(self.cron.named.api, &changed.object), changed.object.name());
         if changed.change == Change::Added {
+            let request = &changed.object.value()["metadata"]["annotations"]["cronjob-controller.dev/request"];
+            self.repeated += usize::from(request.as_str().is_some_and(|id| id.starts_with(REPAIR_ID)));
             return self.on_start(times, at, name, &job);
         }
         let is_over = job.end.is_some() || job.deleting || changed.change == Change::Deleted;
@@ -164,7 +168,7 @@ impl Watched {
     }
 
     fn check_totals(&self) -> Result<(), String> {
-        let requested = self.names.len() - self.started.len();
+        let requested = self.names.len() - self.started.len() - self.repeated;
         check(requested == self.requested, || format!("{requested} requested runs, not {}", self.requested))?;
         let owes_all = self.versions.iter().all(|it| it.catches_up);
         let slots = self.versions[0].slots.iter().enumerate();
