@@ -3,6 +3,9 @@
 //! The controller and the sandbox share one thread, in virtual time. Each case resumes a CronJob after an outage and runs
 //! for five minutes. Requests take no virtual time and watches lag, so the real time of a 10 ms step bounds each
 //! reconcile in it. The real time of a virtual second bounds the delay of other CronJobs and of the Lease on one CPU.
+//!
+//! The case `outstanding` compares two CronJobs that differ only in their outstanding times. That word as an argument
+//! runs it alone.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures real time")]
 
@@ -12,6 +15,7 @@ mod setup;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 use cronjob_controller::clock::Clock;
 use cronjob_controller::controllers::{Manager, Options, Registration};
 use cronjob_controller::sandbox::faults::{Action, Fault};
@@ -25,6 +29,7 @@ use tokio_util::sync::CancellationToken;
 use crate::setup::default_setup;
 
 const CRONJOB: &str = "/apis/batch/v1/namespaces/default/cronjobs";
+const HISTORY: &str = "cronjob-controller.dev/history";
 const STEP: Duration = Duration::from_millis(10);
 const TARGET: Duration = Duration::from_millis(50);
 
@@ -117,19 +122,93 @@ async fn measure(case: &Case) -> anyhow::Result<[Duration; 2]> {
     stop.cancel();
     let stored =
         sandbox.get(find("batch", "v1", "cronjobs").context("cronjobs")?, "default", "c").context("the CronJob")?;
-    let history = stored["metadata"]["annotations"]["cronjob-controller.dev/history"].as_str().unwrap_or_default();
+    let history = stored["metadata"]["annotations"][HISTORY].as_str().unwrap_or_default();
     ensure!(history.contains(r#""runs":[{"#) && !history.contains("InvalidAnnotation"), "{}: {history}", case.name);
     Ok([1, 100].map(|length| steps.windows(length).map(|steps| steps.iter().sum()).max().unwrap_or_default()))
 }
 
+/// The largest set that a history lists: 10,000 times in 100 series.
+fn largest_set() -> anyhow::Result<Value> {
+    let start: DateTime<Utc> = "2026-01-01T00:00:00Z".parse()?;
+    let text = |minutes: i64| (start + TimeDelta::minutes(minutes)).to_rfc3339_opts(SecondsFormat::Secs, true);
+    let times: Vec<Value> = (0..100).map(|series| json!([text(series * 101), text(series * 101 + 99), 100])).collect();
+    let last = text(99 * 101 + 99);
+    Ok(json!({"times": times, "lastLoss": {"run": {"at": last}, "time": last}}))
+}
+
+/// The real time per run of a CronJob that is due every minute, succeeds, and has this `set` of outstanding times.
+async fn measure_run_with(set: &Value) -> anyhow::Result<Duration> {
+    const RUNS: u32 = 300;
+    let clock = Clock::starting_at("2026-12-25T00:00:30Z".parse()?);
+    let (sandbox, stop) = (Sandbox::new(clock.clone(), 1, sandbox::Options::default()), CancellationToken::new());
+    let client = kube::Client::new(sandbox.service(), "default");
+    let cronjobs = find("batch", "v1", "cronjobs").context("cronjobs")?;
+    let stored = || sandbox.get(cronjobs, "default", "c").context("the CronJob");
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "c", "image": "busybox"}]});
+    let cronjob = json!({"apiVersion": "batch/v1", "kind": "CronJob",
+        "metadata": {"name": "c", "annotations": {"cronjob-controller.dev/missed-runs": "all"}},
+        "spec": {"schedule": "* * * * *", "jobTemplate": {"spec": {"template": {"spec": pod}}}}});
+    send(&client, Method::POST, CRONJOB, &cronjob).await?;
+    let history = json!({"v": 1, "uid": stored()?["metadata"]["uid"], "outstanding": set, "runs": []});
+    let patch = json!({"metadata": {"annotations": {HISTORY: history.to_string()}}});
+    send(&client, Method::PATCH, &format!("{CRONJOB}/c"), &patch).await?;
+
+    let setup = default_setup(client.clone(), clock, 1);
+    tokio::spawn(Manager::new(setup, Options::default(), &Registration::by_default()).run(stop.clone()));
+    let (server, cancel) = (sandbox.clone(), stop.clone());
+    tokio::spawn(async move { server.run_jobs(RunnerOptions::default(), 1, cancel).await });
+    // After this the history has all its entries.
+    tokio::time::sleep(Duration::from_secs(20 * 60)).await;
+    let began = Instant::now();
+    tokio::time::sleep(Duration::from_secs(60) * RUNS).await;
+    let elapsed = began.elapsed();
+    stop.cancel();
+
+    let stored = stored()?;
+    let history: Value = serde_json::from_str(stored["metadata"]["annotations"][HISTORY].as_str().context(HISTORY)?)?;
+    ensure!(history["outstanding"]["times"] == set["times"], "the set has changed: {history}");
+    ensure!(stored["status"]["lastScheduleTime"] == "2026-12-25T05:20:00Z", "runs are missing: {}", stored["status"]);
+    Ok(elapsed / RUNS)
+}
+
+fn paused_runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()
+}
+
+fn compare_outstanding() -> anyhow::Result<()> {
+    let sets = [json!({}), largest_set()?];
+    let mut runs = [Vec::new(), Vec::new()];
+    // In turn, so that a change of the machine's load affects both.
+    for _ in 0..5 {
+        for (set, runs) in sets.iter().zip(&mut runs) {
+            runs.push(paused_runtime()?.block_on(measure_run_with(set))?);
+        }
+    }
+    let [none, most] = runs.map(|mut runs| {
+        runs.sort();
+        runs[2]
+    });
+    println!("{:<48}{:>20}", "median of 5", "per run");
+    for (name, time) in [("no outstanding time", none), ("10,000 outstanding times in 100 series", most)] {
+        println!("{name:<48}{:>8.2} ms{:>7.2} x", time.as_secs_f64() * 1000.0, time.div_duration_f64(none));
+    }
+    Ok(())
+}
+
 fn main() -> anyhow::Result<()> {
+    if !std::env::args().any(|argument| argument == "outstanding") {
+        compare_policies()?;
+    }
+    compare_outstanding()
+}
+
+fn compare_policies() -> anyhow::Result<()> {
     let mut plain = None;
     println!("{:<48}{:>20}{:>11}", "median of 5", "reconcile", "second");
     for case in cases() {
         let mut runs = Vec::new();
         for _ in 0..5 {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
-            runs.push(runtime.block_on(measure(&case))?);
+            runs.push(paused_runtime()?.block_on(measure(&case))?);
         }
         let [step, second] = [0, 1].map(|column| {
             runs.sort_by_key(|run| run[column]);
