@@ -158,6 +158,8 @@ pub(super) struct JobVersion {
     pub(super) owner: String,
     pub(super) time: Wall,
     pub(super) request: Option<String>,
+    /// Its creation and its end by the API server's clock.
+    pub(super) stamps: (Wall, Option<Wall>),
     pub(super) has_succeeded: bool,
     pub(super) has_failed: bool,
 }
@@ -170,7 +172,9 @@ impl JobVersion {
             .or(annotations["volcano.sh/cronjob-scheduled-timestamp"].as_str());
         let conditions = status["conditions"].as_array().into_iter().flatten().map(|it| &it["type"]);
         let states: Vec<&str> = conditions.chain([&status["state"]["phase"]]).filter_map(Value::as_str).collect();
+        let ended = status["completionTime"].as_str().or(status["state"]["lastTransitionTime"].as_str());
         Some(Self {
+            stamps: (wall(job["metadata"]["creationTimestamp"].as_str()?)?, ended.and_then(wall)),
             owner: job["metadata"]["ownerReferences"][0]["name"].as_str()?.to_owned(),
             time: wall(time?)?,
             request: annotation(job, "request").map(str::to_owned),

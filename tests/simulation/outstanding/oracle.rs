@@ -177,6 +177,7 @@ impl Oracle<'_> {
             Some(_) => Some(End::Stopped),
             None => Some(End::Deleted),
         };
+        run.stamps = job.stamps;
         run.end = run.end.or(end.map(|end| (at, end)));
         Vec::new()
     }
@@ -189,7 +190,9 @@ impl Oracle<'_> {
             self.cases.count("repeated", &job.owner, job.time);
             found.extend(watched.check_repetition(name, &job));
         }
-        if let Some(upstream) = watched.version.after.as_ref().filter(|_| kind != Some(Kind::Backfill)) {
+        // The upstream's schedule wants no time from before its creation.
+        let follows_upstream = kind != Some(Kind::Backfill) && self.span.contains(&job.time);
+        if let Some(upstream) = watched.version.after.as_ref().filter(|_| follows_upstream) {
             self.cases.count("followed its own period", &job.owner, job.time);
             if !self.all[upstream].has_settled(job.time) {
                 let what = format!("{name} started before {upstream} had succeeded for {}", text(job.time));
@@ -199,7 +202,8 @@ impl Oracle<'_> {
         let run = Run {
             job: name.to_owned(),
             request: job.request,
-            created: at,
+            known_until: self.times.window(at),
+            stamps: job.stamps,
             end: None,
             deleted: None,
             may_be_hidden: false,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::objects::Kind;
-use crate::engine::{Ms, SECOND, Wall};
+use crate::engine::{Ms, Wall};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
@@ -21,7 +21,10 @@ pub(super) struct Run {
     pub(super) job: String,
     /// `None` for a run of the schedule.
     pub(super) request: Option<String>,
-    pub(super) created: Ms,
+    /// When its Job was created, the leader knew of all that had happened before this.
+    pub(super) known_until: Ms,
+    /// The creation and the end of its Job by the API server's clock, which a fault can set back.
+    pub(super) stamps: (Wall, Option<Wall>),
     pub(super) end: Option<(Ms, End)>,
     /// When the deletion of its Job began.
     pub(super) deleted: Option<Ms>,
@@ -38,6 +41,11 @@ impl Run {
 
     pub(super) fn succeeded(&self) -> Option<Ms> {
         self.end.filter(|(_, end)| *end == End::Succeeded).map(|(at, _)| at)
+    }
+
+    /// Whether it has succeeded after the Job of `other` was created, as far as the controller can tell.
+    fn makes_up_for(&self, other: &Self) -> bool {
+        self.succeeded().is_some_and(|at| at >= other.known_until || self.stamps.1 >= Some(other.stamps.0))
     }
 
     pub(super) fn was_active_since(&self, since: Ms) -> bool {
@@ -77,19 +85,17 @@ impl Period {
 
     /// The last loss that must have made the time outstanding, and that no success has made up for.
     pub(super) fn open_loss(&self, wants_all: bool) -> Option<Loss> {
-        let success = self.last_success();
         let mut losses = Vec::new();
         if let Some(at) = self.passed
             && wants_all
-            && success.is_none()
+            && self.last_success().is_none()
             && !self.has_scheduled_run()
             && !self.was_suspended
         {
             losses.push(Loss { at, case: "missed" });
         }
         for run in self.runs.iter().filter(|run| !run.is_unknown()) {
-            // The API has whole seconds.
-            if success.is_some_and(|success| success + SECOND >= run.created) {
+            if self.runs.iter().any(|other| other.makes_up_for(run)) {
                 continue;
             }
             let Some((at, end)) = run.end else { continue };
