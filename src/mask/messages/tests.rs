@@ -97,3 +97,18 @@ fn a_pattern_also_masks_a_name() {
     let (mask, message) = (Mask::new(&["acme-[0-9]+".to_owned()]).0, "no space for volume \"acme-4711\"");
     assert_eq!(mask.apply_to_message(message, message.len(), &[]), "no space for volume \"***\"");
 }
+
+#[test]
+fn a_secret_is_masked_although_its_line_is_folded_before_it() {
+    for words in ["API_TOKEN:", "password:", "mysqldump --password", "Authorization: Bearer", "DB_PASSWORD ="] {
+        for fold in ["\n    ", "\r\n  ", " \n\t"] {
+            let message = format!(
+                "was blocked due to the following policies \n\nno-plain-password:\n  env: 'validation\n    error: found \
+                 {words}{fold}FAKEpassword60x9abcdef in the template'\n  other-rule: is readable\n"
+            );
+            let masked = Mask::default().apply_to_message(&message, message.len(), &[]);
+            assert!(!masked.contains("FAKE"), "{masked}");
+            assert!(masked.contains("error: found ") && masked.contains("other-rule: is readable"), "{masked}");
+        }
+    }
+}
