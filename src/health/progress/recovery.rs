@@ -23,18 +23,22 @@ impl Facts<'_> {
         text::sentences([Some(state), active.run.message.clone()])
     }
 
-    /// Whether `reason` is the first failure of the incident, and that of a stuck Job which had got past its obstacle.
+    /// Whether `reason` is the first failure of an incident that was about stuck Jobs, and the Job that failed had got
+    /// past their obstacle.
     pub(in crate::health) fn has_failed_after_start(&self, reason: &HealthReason, stored: &IncidentCondition) -> bool {
         let was_only_stuck = stored.ended.is_none()
             && stored.health == Health::Blocked
             && !stored.kinds.contains(NotificationKind::Failed);
-        if !was_only_stuck || reason.health != Health::Failing || !reason.run.is_same(&stored.run) {
+        if !was_only_stuck || reason.health != Health::Failing {
             return false;
         }
         let Some(stuck) = &self.history().incident().stuck else { return true };
+        let cause = reason.job.as_ref().and_then(|run| run.cause.as_ref());
+        if !reason.run.is_same(&stored.run) {
+            return cause.map(|cause| cause.kind) != stuck.kind();
+        }
         // The start may have been too short to be seen.
-        let has_exited =
-            reason.job.as_ref().and_then(|run| run.cause.as_ref()).is_some_and(|it| it.exit_code.is_some());
+        let has_exited = cause.is_some_and(|cause| cause.exit_code.is_some());
         has_exited && stuck.kind().is_some_and(|kind| kind.prevents_start())
     }
 }

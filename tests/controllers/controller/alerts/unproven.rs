@@ -60,6 +60,19 @@ async fn chat_is_told_at_once_although_the_start_was_too_short_to_be_seen() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn chat_is_told_at_once_if_a_newer_job_fails_while_the_first_is_still_stuck() {
+    for mode in MODES {
+        let scene = Scene::without_secret(mode).await;
+        scene.run_by_hand_for("newer", "hang", "1h").await;
+        scene.until("08:02:30").await;
+        scene.fail_newest_job().await;
+        scene.until("08:03:30").await;
+        assert_eq!(scene.chat(), ["is stuck", "failed"]);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_job_recovers_once_an_attempt_has_lasted_a_minute() {
     for mode in MODES {
         let scene = Scene::without_secret(mode).await;
