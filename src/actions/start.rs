@@ -1,7 +1,8 @@
 //! Follows the request of `trigger` until the controller has created its Job.
 //!
 //! A request that does not start at once is withdrawn, so that a failed command starts no run later. The exception is
-//! that of `trigger --failed` behind a full pool, which stays on the CronJob as that of a backfill does.
+//! that of `trigger --failed` behind a full pool, which stays on the CronJob as that of a backfill does. Under
+//! `concurrencyPolicy: Replace` it does not, because it could delete a scheduled run hours later.
 
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use super::ping::RESPONSE_TIMEOUT;
 use super::target::{POLL, Target};
 use super::trigger::TriggerOptions;
 use crate::client::FieldOwners;
+use crate::model::Policy;
 use crate::plan::RunId;
 use crate::query::follow::is_transient;
 use crate::query::{Controller, CronJobRecord, CronJobSnapshot, Evidence};
@@ -52,16 +54,17 @@ pub(super) async fn follow_request(
     } else {
         await_response(target, options.parameters.force, replaces_job).await
     };
+    let may_wait = options.is_rerun && target.cronjob().spec.policy != Policy::Replace;
     let (obstacle, may_be_starting) = match response {
         Response::Started => return Ok(Triggered::Job(accept_start(target).await)),
-        Response::Queued(pool) if options.is_rerun => {
+        Response::Queued(pool) if may_wait => {
             announce_queue(target, &pool);
             return Ok(Triggered::Queued);
         }
         Response::Queued(pool) if target.is_dry_run() => {
-            bail!("{}. Nothing would start{}", describe_full_pool(&pool), target.client.suffix())
+            bail!("{}. Nothing would start{}", describe_full_pool(&pool, options), target.client.suffix())
         }
-        Response::Queued(pool) => (describe_full_pool(&pool), true),
+        Response::Queued(pool) => (describe_full_pool(&pool, options), true),
         Response::Waiting(message) => (message, true),
         Response::Failed(message) => (message, false),
         Response::None => (describe_silence(target, options).await, false),
@@ -220,8 +223,13 @@ fn announce_queue(target: &Target<'_>, pool: &str) {
     }
 }
 
-fn describe_full_pool(pool: &str) -> String {
-    format!("pool {pool} has no free slot, and only --force exceeds its limit")
+/// Why a request behind the full `pool` does not start, and does not wait either.
+fn describe_full_pool(pool: &str, options: &TriggerOptions) -> String {
+    let full = format!("pool {pool} has no free slot, and only --force exceeds its limit");
+    if !options.is_rerun {
+        return full;
+    }
+    format!("{full}. Under concurrencyPolicy Replace, a queued request could delete the next scheduled run")
 }
 
 /// A missing event proves nothing, because the events of a CronJob that fails often are rate limited. A dry run of the

@@ -115,7 +115,7 @@ async fn a_plain_trigger_fails_and_says_that_nothing_will_start() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_failed_member_runs_once_however_often_the_command_is_repeated() {
-    for policy in ["Allow", "Forbid", "Replace"] {
+    for policy in ["Allow", "Forbid"] {
         let cluster = pool(policy).await;
         let (output, _) = cluster.run(RERUN, 0);
         assert_shows(&output, &[" created", "queued: its run starts when pool db", "To withdraw it: kubectl annotate"]);
@@ -127,6 +127,16 @@ async fn each_failed_member_runs_once_however_often_the_command_is_repeated() {
         let owner = |job: &Value| job["metadata"]["ownerReferences"][0]["name"].clone();
         assert_eq!(Vec::from_iter(manual_jobs(&cluster).await.iter().map(owner)), ["a", "b"], "{policy}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn under_replace_no_request_stays_queued_to_delete_the_next_scheduled_run() {
+    let cluster = pool("Replace").await;
+    cluster.run("trigger a", 0);
+    for command in [format!("{RERUN} --dry-run"), RERUN.to_owned()] {
+        assert_shows(&cluster.run(&command, 1).1, &["pool db has no free slot", "delete the next scheduled run"]);
+    }
+    assert!(requests(&cluster, "b").await.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
