@@ -84,8 +84,9 @@ impl Protocol for Healthchecks {
 
     /// A check would go down without its successes, so the subscription selects only among the problems.
     fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
-        let all = NotificationKind::ALL.iter().copied();
-        let runs: Kinds = all.filter(|kind| !kind.is_problem() || subscribed.contains(*kind)).collect();
+        use NotificationKind::{Recovered, Skipped, Succeeded};
+        let problems = subscribed.iter().filter(|kind| kind.is_problem());
+        let runs: Kinds = problems.chain([Recovered, Succeeded, Skipped]).collect();
         Recipient { runs, changes: incident_changes(runs), ..Recipient::of_nothing(name) }
     }
 

@@ -297,10 +297,10 @@ fn rerun_step(broken: &[ObjectKey], since: &str, max_bytes: usize) -> String {
     step(count)
 }
 
-/// Names the CronJobs that have outstanding times, and the command for each.
+/// Names the CronJobs that have outstanding times. `explain` knows whether it is safe to repeat those.
 fn outstanding_step(incomplete: &[ObjectKey]) -> String {
-    let command = code_span("kubectl cron backfill NAME -n NAMESPACE --failed", 100);
-    format!("Run the outstanding times of {} with {command}", names(incomplete))
+    let command = code_span("kubectl cron explain NAME -n NAMESPACE", 100);
+    format!("To see the outstanding times of {}, and how to run them: {command}", names(incomplete))
 }
 
 /// For how many of `total` CronJobs the command `line` is short enough. It is at least one.

@@ -90,7 +90,7 @@ async fn the_type_and_the_subscription_decide_the_kinds() {
     assert_eq!(kinds("cloudevents", None), [changes, changes, &[]]);
     assert_eq!(kinds("slack", Some(&[Succeeded])), [&[Succeeded][..], &[Recovered], &[]]);
     assert_eq!(kinds("alertmanager", Some(&[Failed, Skipped])), [&[][..], &[], &[Failed]]);
-    assert_eq!(kinds("healthchecks", None), [all, changes, &[]]);
+    assert_eq!(kinds("healthchecks", None), [&[changes, &[Succeeded, Skipped]].concat()[..], changes, &[]]);
     assert_eq!(
         kinds("healthchecks", Some(&[Failed])),
         [&[Failed, Recovered, Succeeded, Skipped][..], &[Failed, Recovered], &[]]

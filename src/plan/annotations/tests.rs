@@ -100,7 +100,7 @@ fn each_problem_has_its_kind_and_a_fix() {
         ("schedules", "0 0 L * +1", ProblemKind::Doubtful, "+MON"),
         ("run.a", "failed now", ProblemKind::Ignored, "2026-12-01..2026-12-07"),
         ("run.a", "dismiss", ProblemKind::Ignored, "2026-12-01..2026-12-07"),
-        ("notify-on", "dismissed", ProblemKind::Ignored, "recovered"),
+        ("notify-on", "dismissed", ProblemKind::Doubtful, "recovered"),
         ("run.a b", "now", ProblemKind::Ignored, "write an id"),
         ("run.a", "now {\"A\":1}", ProblemKind::Ignored, "{\"NAME\":\"value\"}"),
         ("run.a", "01/02/2027..2027-03-01", ProblemKind::Ignored, "the year first"),
