@@ -9,9 +9,8 @@
 
 use std::sync::Arc;
 
+use parking_lot::RwLock;
 use tokio::sync::Notify;
-
-use crate::util::lock::RwLock;
 
 /// A value that can be replaced and waited for. Clones share it.
 #[derive(Debug)]

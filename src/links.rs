@@ -3,12 +3,12 @@
 //! `Links::new` validates the templates in `notifications.links`, and `Links::of` fills in their variables for one run.
 //! Only the administrator's template decides which host a link leads to, and the controller never requests a link.
 
-use chrono::{SecondsFormat, TimeDelta};
+use chrono::TimeDelta;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{JobSpan, ObjectKey, WallTime};
+use crate::model::{JobSpan, ObjectKey, WallTime, timestamp};
 use crate::schema::names;
 use crate::util::percent;
 
@@ -142,8 +142,8 @@ impl Links {
             "cronJob" => name(&cronjob.name),
             "job" => Some(job?.name.to_string()),
             "podPrefix" => Some(job?.name.get(..job?.pod_prefix_len)?.to_owned()),
-            "from" => Some(from?.to_rfc3339_opts(SecondsFormat::Secs, true)),
-            "to" => Some(to?.to_rfc3339_opts(SecondsFormat::Secs, true)),
+            "from" => Some(timestamp(from?)),
+            "to" => Some(timestamp(to?)),
             "fromMs" => Some((from?.timestamp() * 1000).to_string()),
             "toMs" => Some((to?.timestamp() * 1000).to_string()),
             _ => None,

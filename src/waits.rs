@@ -4,9 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
-
-use crate::util::lock::Mutex;
 
 tokio::task_local! {
     static CURRENT: Arc<Progress>;

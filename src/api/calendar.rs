@@ -8,6 +8,7 @@ use serde::Deserialize;
 use super::decode::{DecodeError, decode};
 use super::meta::Meta;
 use crate::plan::Calendar;
+use crate::util::text;
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -31,16 +32,11 @@ pub(crate) fn decode_calendar(text: &str) -> Result<Calendar, DecodeError> {
     Ok(calendar)
 }
 
-/// Converts a value of `binaryData` to text. UTF-16 is recognized by its byte order mark. Anything else is read as
-/// lossy UTF-8, which is enough for encodings such as Latin-1, because dates and keywords are ASCII.
+/// Converts a value of `binaryData` to text. Bytes that are no character do no harm, as in a comment in Latin-1,
+/// because dates and keywords are ASCII.
 fn text_of(base64: String) -> String {
     let Ok(bytes) = BASE64_STANDARD.decode(&base64) else { return base64 };
-    let unit = match bytes[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return String::from_utf8_lossy(&bytes).into_owned(),
-    };
-    String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
+    text::decode(&bytes).text
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Formats and parses RFC 3339 timestamps in the same way as the Go libraries of Kubernetes.
 
-use chrono::{DateTime, Datelike, TimeDelta, Timelike, Utc};
+use chrono::{DateTime, Datelike, FixedOffset, Offset, SecondsFormat, Utc};
 
 use crate::model::WallTime;
 
@@ -8,24 +8,11 @@ use crate::model::WallTime;
 /// Greenwich). As in Go, an offset of zero is written as `Z` in every time zone, and the seconds of an offset are left
 /// out.
 pub fn rfc3339(at: WallTime, offset_s: i32) -> String {
-    let local = at.naive_utc().checked_add_signed(TimeDelta::seconds(offset_s.into())).unwrap_or(at.naive_utc());
-    let mut text = format!(
-        "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}",
-        local.year(),
-        local.month(),
-        local.day(),
-        local.hour(),
-        local.minute(),
-        local.second()
-    );
-    if offset_s == 0 {
-        text.push('Z');
-    } else {
-        let minutes = offset_s / 60;
-        let sign = if minutes < 0 { '-' } else { '+' };
-        text += &format!("{sign}{:02}:{:02}", minutes.abs() / 60, minutes.abs() % 60);
-    }
-    text
+    // chrono would round the offset to minutes, so its seconds move into the time.
+    let seconds = offset_s % 60;
+    let shifted = DateTime::from_timestamp(at.timestamp() + i64::from(seconds), 0).unwrap_or(at);
+    let offset = FixedOffset::east_opt(offset_s - seconds).unwrap_or(Utc.fix());
+    shifted.with_timezone(&offset).to_rfc3339_opts(SecondsFormat::Secs, offset_s == 0)
 }
 
 /// Parses an RFC 3339 timestamp. Returns `None` if the text is invalid, or if the year in UTC is outside 0 to 9999,

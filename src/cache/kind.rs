@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -17,7 +18,6 @@ use crate::cluster::{
     Store, Variant,
 };
 use crate::latest::Latest;
-use crate::util::lock::Mutex;
 
 const POLL: Duration = Duration::from_millis(100);
 const REVIEW_TIMEOUT: Duration = Duration::from_secs(30);

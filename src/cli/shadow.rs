@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::Context;
 use clap::{ArgAction, Args};
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::json;
 use tokio::sync::mpsc;
@@ -23,7 +24,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::controllers::shadow::{Record, Report, Shadow, Summary};
 use crate::controllers::{Options, Registration, RunOptions, Setup};
-use crate::util::lock::Mutex;
 
 /// The maximum number of lines that are queued for a slow reader, which is about 50 MB. Further records are dropped and
 /// counted.

@@ -10,10 +10,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::{Stream, StreamExt};
+use parking_lot::Mutex;
 use tokio::time::sleep;
 use tokio_util::task::TaskTracker;
-
-use crate::util::lock::Mutex;
 
 /// A command that ends sooner shows no progress.
 const SHOWN_AFTER: Duration = Duration::from_secs(1);

@@ -24,6 +24,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::Method;
 use kube::Client;
+use parking_lot::Mutex;
 use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -43,7 +44,6 @@ use super::validity::Validity;
 use crate::clock::Clock;
 use crate::mask::Mask;
 use crate::model::ApiFailure;
-use crate::util::lock;
 use crate::waits::Stage;
 
 /// The delay before the first retry if the response has no `Retry-After`. It doubles with each retry.
@@ -248,7 +248,7 @@ type Admitted = (Slot, Box<Permit>);
 /// Carries the permit of a request that [precedes a create](Ticket::precedes_create) to the next request of the same
 /// reconcile. If that is not the create, or there is none, the permit is released.
 #[derive(Default)]
-pub(crate) struct Handover(lock::Mutex<Option<Box<Permit>>>);
+pub(crate) struct Handover(Mutex<Option<Box<Permit>>>);
 
 impl Handover {
     fn take_for(&self, ticket: &Ticket<'_>) -> Option<Box<Permit>> {

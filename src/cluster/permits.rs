@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -28,7 +29,6 @@ use super::metrics::LaneMetrics;
 use super::ticket::Ticket;
 use crate::clock::Clock;
 use crate::model::{ByGroup, RequestGroup};
-use crate::util::lock::Mutex;
 
 const FORGET_AFTER: Duration = Duration::from_secs(10 * 60);
 const SWEEP_EVERY: Duration = Duration::from_secs(60);

@@ -15,13 +15,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::limit::Limit;
 use super::metrics::LaneMetrics;
 use super::ticket::{Lane, Ticket};
-use crate::util::lock::Mutex;
 
 /// The order of one namespace's requests: when each counts as having arrived, and a number that makes it unique.
 type Rank = (Option<Instant>, u64);

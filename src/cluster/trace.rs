@@ -5,12 +5,12 @@
 use std::sync::Arc;
 
 use http::Uri;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::metrics::RequestMetrics;
 use super::ticket::{Lane, Ticket};
 use crate::clock::Clock;
-use crate::util::lock::Mutex;
 use crate::waits::{Progress, Stage, Waits};
 
 pub(super) struct RequestTrace<'a> {

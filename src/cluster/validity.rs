@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::clock::Clock;
-use crate::util::lock::Mutex;
 
 /// The period in which this process may write as the leader. Cheap to clone; clones share the state.
 #[derive(Clone, Debug)]

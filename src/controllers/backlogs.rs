@@ -4,12 +4,12 @@
 //! (rule `own-backlog-first` in `docs/parity.md`), the CronJob is enqueued when those reconciles are done.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, MutexGuard, OnceLock};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::{Mutex, MutexGuard};
 use rustc_hash::FxBuildHasher;
 
 use crate::model::{Job, ObjectKey, RequestGroup, WallTime};
-use crate::util::lock::Mutex;
 
 /// What the Job controller and its backlogs need from the controller of `batch/v1` CronJobs.
 pub(super) trait Scheduler: Send + Sync {

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::api::rfc3339;
 use crate::model::{ObjectKey, Reason, WallTime};
-use crate::util::lock::Mutex;
 use crate::waits::{Stage, Waits, seconds_field};
 
 /// A run is late if its Job is created more than this long after its start time.

@@ -4,18 +4,18 @@
 //! So when a term ends, a [`TermQueue`] replaces its supervisor (the engine's queue, workers and actors) with a new one
 //! that is filled from the caches.
 
-use std::sync::{Arc, RwLockReadGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::{RwLock, RwLockReadGuard};
 use tokio_util::sync::CancellationToken;
 
 use super::{Deps, Options, Registration};
 use crate::cache::qualified;
 use crate::clock::Clock;
 use crate::engine::{self, Reconciler, Supervisor};
-use crate::util::lock::RwLock;
 use crate::workqueue::{self, RateLimiterConfig};
 
 /// A reconciler that is replaced when its leadership term ends.

@@ -4,8 +4,10 @@
 //! [`Cache`] has one partition for each API (`batch/v1` or Volcano) and namespace. Each has its own watches, so it can
 //! fail without affecting the others. An HTTP request reads the partitions through [`PartitionView`]s.
 
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::DashboardOptions;
 use super::contact::{Contact, Watches};
@@ -18,7 +20,6 @@ use crate::mask::Mask;
 use crate::model::{Adoption, Flavor, JobObject, ObjectKey, WallTime};
 use crate::plan::{CALENDAR_LABEL, Calendar};
 use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Links, read_settings};
-use crate::util::lock::Mutex;
 use crate::util::percent;
 
 const LEASE_INTERVAL: Duration = Duration::from_secs(10);

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -21,7 +22,6 @@ use crate::mask::Mask;
 use crate::model::{JobObject, Uid};
 use crate::query::logs::Pods;
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Outputs, Problem};
-use crate::util::lock::Mutex;
 
 /// For how long after the start of a read a page waits for its result.
 const WAIT: Duration = Duration::from_millis(400);

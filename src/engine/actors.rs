@@ -11,13 +11,13 @@ use std::sync::Arc;
 use dashmap::DashMap;
 use dashmap::mapref::entry::Entry;
 use dashmap::mapref::one::Ref;
+use parking_lot::Mutex;
 use rustc_hash::FxBuildHasher;
 use tokio_util::sync::CancellationToken;
 
 use super::metrics::EngineMetrics;
 use super::reconciler::{Reconciler, Wake};
 use crate::model::WallTime;
-use crate::util::lock::Mutex;
 use crate::workqueue::Queue;
 
 /// A key in one allocation that the actor map and the work queue share.

@@ -17,12 +17,11 @@
 //! - Dropping a permit frees it, in whichever stage the reconcile ends.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, MutexGuard, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::{Mutex, MutexGuard};
 use rustc_hash::FxBuildHasher;
 use tokio::sync::Notify;
-
-use crate::util::lock::Mutex;
 
 /// With fewer permits than this in all shards together, a reconcile keeps its permit while it waits for something urgent.
 /// So low a number is the user's limit on the runs that are being started, queued or in flight.

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
+use parking_lot::Mutex;
 
 use crate::model::{Flavor, Job, JobObject, WallTime};
-use crate::util::lock::Mutex;
 
 /// No queue postpones a limit by more than this, however long it moves.
 const LONGEST_WAIT: TimeDelta = TimeDelta::hours(1);

@@ -4,14 +4,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use chrono::SecondsFormat;
 use k8s_openapi::api::coordination::v1::Lease;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::{Client, CommandReporter, CommandScope, DryRun, Installation};
 use crate::client::{HAND_BACK_SUFFIX, Leader, LeaseState, collection, find_leader, lease_path, read_lease};
-use crate::model::{ApiFailure, WallTime};
+use crate::model::{ApiFailure, WallTime, micro_timestamp};
 
 const LEASE_DURATION_S: u32 = 15;
 const RENEW_EVERY: Duration = Duration::from_secs(2);
@@ -28,10 +27,6 @@ pub(super) struct LeaseHold<'a> {
     is_created: bool,
     /// Keeps two renewals from conflicting with each other.
     renewing: Mutex<()>,
-}
-
-fn micros(time: WallTime) -> Value {
-    time.to_rfc3339_opts(SecondsFormat::Micros, true).into()
 }
 
 impl<'a> LeaseHold<'a> {
@@ -86,8 +81,8 @@ impl<'a> LeaseHold<'a> {
         let spec = json!({
             "holderIdentity": self.identity,
             "leaseDurationSeconds": LEASE_DURATION_S,
-            "acquireTime": micros(self.vacant_since),
-            "renewTime": micros(self.installation.clock.wall()),
+            "acquireTime": micro_timestamp(self.vacant_since),
+            "renewTime": micro_timestamp(self.installation.clock.wall()),
             "leaseTransitions": transitions.map_or(0, |count| count.saturating_add(1)),
         });
         if let Some(lease) = lease {
@@ -120,7 +115,7 @@ impl<'a> LeaseHold<'a> {
         let _renewing = self.renewing.lock().await;
         let renewal = async {
             let lease = self.read_own().await?;
-            anyhow::Ok(self.write(&lease, json!({"renewTime": micros(self.installation.clock.wall())})).await?)
+            anyhow::Ok(self.write(&lease, json!({"renewTime": micro_timestamp(self.installation.clock.wall())})).await?)
         };
         renewal.await.with_context(|| format!("cannot renew the Lease {}", self.installation.lease))
     }
@@ -154,7 +149,8 @@ impl<'a> LeaseHold<'a> {
             self.client.delete(&lease_path(&self.installation.lease), &uid.as_str().into(), "Background").await?;
             return Ok(());
         }
-        let released = json!({"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": micros(self.vacant_since)});
+        let released =
+            json!({"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": micro_timestamp(self.vacant_since)});
         Ok(self.write(&lease, released).await?)
     }
 }

@@ -11,6 +11,7 @@ use std::sync::OnceLock;
 use super::event::{CUT, LONGEST_MESSAGE_BYTES};
 use crate::mask::Mask;
 use crate::util::pattern::whole_characters;
+use crate::util::text::prefix;
 
 /// How much is kept beyond the part that is shown, so that a secret at the cut is still recognized.
 const BYTES_AFTER_CUT: usize = 400;
@@ -72,8 +73,8 @@ impl ClusterText {
         if original.len() <= *longest {
             return mask.apply_to_message(original, original.len(), variables);
         }
-        let end = (0..=longest.saturating_sub(CUT.len())).rev().find(|at| original.is_char_boundary(*at));
-        mask.apply_to_message(original, end.unwrap_or_default(), variables) + CUT
+        let shown = prefix(original, longest.saturating_sub(CUT.len()));
+        mask.apply_to_message(original, shown.len(), variables) + CUT
     }
 
     /// Like [`Self::received`], with the largest size that any message keeps.

@@ -2,6 +2,7 @@
 //! controllers emit ([`EventContent`]).
 
 use super::{ClusterText, ObjectKey, Uid, WallTime};
+use crate::util::text::prefix;
 
 /// An Event that was read from the API server, reduced to the fields that a diagnosis needs.
 #[derive(Debug)]
@@ -69,8 +70,7 @@ pub(super) const CUT: &str = "...";
 /// Truncates a message of more than `longest` bytes at a character boundary, and appends `...`.
 pub fn shortened(mut message: String, longest: usize) -> String {
     if message.len() > longest {
-        let end = (0..=longest.saturating_sub(CUT.len())).rev().find(|at| message.is_char_boundary(*at));
-        message.truncate(end.unwrap_or_default());
+        message.truncate(prefix(&message, longest.saturating_sub(CUT.len())).len());
         message.push_str(CUT);
         message.shrink_to_fit();
     }

@@ -7,17 +7,16 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::directory::Directory;
 use super::notifier::Shared;
 use super::queue::{FIRST_BACKOFF, MAX_BACKOFF};
 use super::state::DeliveryOutcome;
-use super::text::timestamp;
 use super::worker::{classify, error_text};
 use super::{Notice, Notifier, Topic};
-use crate::model::{ObjectKey, WallTime};
-use crate::util::lock::Mutex;
+use crate::model::{ObjectKey, WallTime, timestamp};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const REMIND_EVERY: Duration = Duration::from_secs(3600);

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
+use parking_lot::Mutex;
 use reqwest::{Client, Url, redirect};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
@@ -16,7 +17,6 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use super::files::EndpointFiles;
 use super::{DeliveryError, HEARTBEAT, NotificationConfig, Request, Response, Transport};
 use crate::clock::Clock;
-use crate::util::lock::Mutex;
 
 const MAX_BODY_BYTES: usize = 4096;
 

@@ -9,10 +9,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use super::queue::MAX_BACKOFF;
-use super::text::{timestamp, truncate};
+use super::text::truncate;
 use super::{Notice, Notifier, Topic};
 use crate::clock::Clock;
-use crate::model::{FAILING_REASON, Notification, REJECTED_REASON, WallTime};
+use crate::model::{FAILING_REASON, Notification, REJECTED_REASON, WallTime, timestamp};
 
 /// How often a receiver is reported while it has accepted nothing since. Events expire after an hour.
 const REPORT_EVERY: Duration = Duration::from_secs(30 * 60);

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::limits::PingLimit;
 use super::protocol::{Batch, CONCURRENCY, DEFAULT_LIFETIME, Dispatcher, Protocol, incident_changes};
-use super::queue::{CAPACITY, Queue};
+use super::queue::Queue;
 use super::state::DeliveryOutcome;
 use super::text::{self, MessageContext};
 use super::{FileError, Notice, Request};
@@ -63,7 +63,7 @@ impl Dispatcher for PingLimit {
 
 impl Protocol for Healthchecks {
     fn new_dispatcher(&self) -> Box<dyn Dispatcher> {
-        Box::new(PingLimit::new(CAPACITY))
+        Box::new(PingLimit::new())
     }
 
     /// Sends a log entry, which changes no check's state. `create=1` lets it succeed with any valid ping key.

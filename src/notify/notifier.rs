@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join, join_all};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -24,7 +25,6 @@ use crate::mask::Mask;
 use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Subscription, WallTime};
 use crate::telemetry::Registry;
 use crate::util::bucket::Bucket;
-use crate::util::lock::Mutex;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the workers may keep sending during shutdown.

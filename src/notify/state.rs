@@ -4,9 +4,11 @@
 //! this is behind the notifier's lock and does no I/O. A worker calls `State::next` to get the batches to send and
 //! `State::on_outcome` with each result. A parameter `index` is a receiver's position in the configuration.
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lru::LruCache;
 use rustc_hash::FxHashMap;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -19,7 +21,9 @@ use super::queue::{CAPACITY, Queue};
 use crate::clock::Clock;
 use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Recipient};
 use crate::util::bucket::Bucket;
-use crate::util::lru::Lru;
+
+/// How many keys of settled notifications are remembered.
+const REMEMBERED_KEYS: NonZeroUsize = NonZeroUsize::new(CAPACITY + CAPACITY / 4).unwrap();
 
 /// The minimum time between two scans of a queue for expired notifications.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -119,7 +123,7 @@ pub(super) struct State {
     /// The unsettled notifications by key.
     pending: FxHashMap<Arc<str>, PendingNotification>,
     /// The keys of the most recently settled notifications.
-    settled: Lru<Arc<str>, ()>,
+    settled: LruCache<Arc<str>, ()>,
     /// Incremented when a leadership term ends, so that a response to a request of an earlier term is ignored.
     pub(super) term: u64,
     /// The progress callbacks to call once the lock is released.
@@ -134,7 +138,7 @@ impl State {
             clock,
             outboxes,
             pending: FxHashMap::default(),
-            settled: Lru::new(CAPACITY + CAPACITY / 4),
+            settled: LruCache::sparse(REMEMBERED_KEYS),
             term: 0,
             callbacks: Vec::new(),
             heartbeat_due: false,
@@ -143,7 +147,7 @@ impl State {
     }
 
     pub(super) fn is_settled(&self, key: &Arc<str>) -> bool {
-        self.settled.get(key).is_some()
+        self.settled.contains(key)
     }
 
     pub(super) fn settled_receivers(&self, key: &str) -> Vec<Arc<str>> {
@@ -174,7 +178,7 @@ impl State {
             }
         }
         if pending.waiting == 0 {
-            self.settled.get_or_put(Arc::clone(key), || ());
+            self.settled.put(Arc::clone(key), ());
             return true;
         }
         self.pending.insert(Arc::clone(key), pending);
@@ -220,7 +224,7 @@ impl State {
         self.callbacks.push(pending.on_progress.clone());
         if pending.waiting == 0 {
             self.pending.remove(key);
-            self.settled.get_or_put(Arc::clone(key), || ());
+            self.settled.put(Arc::clone(key), ());
         }
     }
 

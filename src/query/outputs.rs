@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
@@ -16,7 +17,6 @@ use crate::client::{Client, Step};
 use crate::diagnosis::FailedContainer;
 use crate::mask::Mask;
 use crate::model::{Flavor, JobObject, Uid, UnreadLog, WallTime};
-use crate::util::lock::Mutex;
 
 const CONCURRENT_LOGS: usize = 16;
 /// A kubelet that hangs must leave time for the others.

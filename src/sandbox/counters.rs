@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use parking_lot::Mutex;
+
 use super::call::{Call, Subresource, Verb};
-use crate::util::lock::Mutex;
 
 /// The status code under which a request is counted if the server's response never reached the client.
 pub const NO_ANSWER: u16 = 0;

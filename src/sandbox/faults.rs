@@ -6,9 +6,9 @@
 //!   store, and which of its effects the client sees.
 //! - All random choices come from one seed, in the order of the requests, so a run with faults is repeatable.
 
-use std::sync::MutexGuard;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::Instant;
@@ -16,7 +16,6 @@ use tokio::time::Instant;
 use super::call::{Call, Subresource, Verb};
 use super::resources::{Resource, stored_as};
 use super::status::Refusal;
-use crate::util::lock::Mutex;
 
 /// A fault injection rule: which requests it matches, how often it hits them, and what happens to them.
 #[derive(Debug, Clone)]

@@ -3,6 +3,8 @@
 //! Invariant: the store's lock is held only for synchronous work, never across an await, and watches are notified after
 //! it is released.
 
+use parking_lot::Mutex;
+
 use super::counters::Counters;
 use super::faults::Faults;
 use super::ids::Ids;
@@ -11,7 +13,6 @@ use super::store::{Moment, Store, collection_index};
 use super::tap::Taps;
 use crate::clock::Clock;
 use crate::latest::{Follower, Latest};
-use crate::util::lock::Mutex;
 
 #[derive(Debug)]
 pub(super) struct Shared {

@@ -6,6 +6,8 @@
 //! [`structural::Schema`]. Both report to an [`Inspection`]. [`names`] and [`quantity`] validate single values, and
 //! [`path`] looks up fields.
 
+use crate::util::text::prefix;
+
 pub(crate) mod names;
 pub(crate) mod path;
 #[cfg_attr(not(feature = "sandbox"), allow(dead_code, reason = "only the sandbox needs the canonical form"))]
@@ -34,8 +36,6 @@ const MAX_PATH_BYTES: usize = 1_000;
 
 /// Returns `path.name`, or `name` at the root. `name` is truncated if the result would exceed [`MAX_PATH_BYTES`].
 pub(crate) fn join(path: &str, name: &str) -> String {
-    let available = MAX_PATH_BYTES.saturating_sub(path.len()).min(name.len());
-    let end = (0..=available).rev().find(|index| name.is_char_boundary(*index)).unwrap_or_default();
-    let name = name.get(..end).unwrap_or_default();
+    let name = prefix(name, MAX_PATH_BYTES.saturating_sub(path.len()));
     if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }

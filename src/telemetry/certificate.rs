@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use thiserror::Error;
 use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
@@ -30,7 +31,6 @@ use tokio_util::sync::CancellationToken;
 use super::PortMetrics;
 use crate::file::read_regular;
 use crate::model::WallTime;
-use crate::util::lock::RwLock;
 
 /// How often the files are read. The kubelet itself takes up to a minute or two to update a mounted Secret.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);

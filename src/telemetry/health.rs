@@ -12,10 +12,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::clock::Clock;
-use crate::util::lock::Mutex;
 
 /// Which probes a check belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,13 +10,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry as PrometheusRegistry;
-
-use crate::util::lock::Mutex;
 
 /// How many values of `spec.managedBy` get a series of their own. Further values are counted as `other`.
 const MAX_MANAGERS: usize = 16;

@@ -3,13 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
+use parking_lot::RwLock;
 use prometheus_client::encoding::{prometheus_text, text};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry as PrometheusRegistry;
 
 use super::process::Process;
 use crate::clock::Clock;
-use crate::util::lock::RwLock;
 
 /// The `Content-Type` of OpenMetrics 1.0. Prometheus 3 rejects a response that does not name its format.
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";

@@ -10,11 +10,11 @@ use axum::Router;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::clock::Clock;
 use crate::model::WallTime;
-use crate::util::lock::Mutex;
 
 const COMPONENT: &str = "cronjob-controller";
 

@@ -15,11 +15,12 @@
 
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
+use parking_lot::{Mutex, MutexGuard};
 use ring::digest::{SHA256, digest};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
@@ -28,7 +29,6 @@ use tokio_util::task::TaskTracker;
 use crate::clock::Clock;
 use crate::model::ApiFailure;
 use crate::util::bucket::Bucket;
-use crate::util::lock::Mutex;
 
 /// Maximum number of entries, including reviews in flight.
 const MAX_ENTRIES: usize = 1024;

@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
@@ -16,7 +17,6 @@ use prometheus_client::registry::Registry;
 
 use crate::clock::Clock;
 use crate::model::{CronJobGauges, FailureKind, GaugePriority, JobResult, ObjectKey, Reason, RunRecord};
-use crate::util::lock::Mutex;
 
 /// The name of a CronJob controller, which is the value of the label `controller`.
 type Controller = &'static str;

@@ -11,7 +11,6 @@ mod tests;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use chrono::SecondsFormat;
 use futures::future::{join, join3};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -21,7 +20,7 @@ pub(crate) use self::lease::Finding;
 use self::lease::{LeaseWatch, READ_EVERY};
 use crate::client::LeaseState;
 use crate::clock::Clock;
-use crate::model::{ApiFailure, ObjectKey};
+use crate::model::{ApiFailure, ObjectKey, timestamp};
 use crate::notify::{Alarm, Notifier, Topic};
 
 /// When a single check gives up if failed reads keep it from a finding.
@@ -162,7 +161,7 @@ async fn wait_until_dispensable(clock: &Clock, read: &impl AsyncFn() -> Read) {
 
 pub(crate) fn describe_outage(key: &ObjectKey, lease: Option<&LeaseState>) -> String {
     let state = match lease.map(LeaseState::last_renewal_by_controller) {
-        Some(at) => format!("was last renewed at {}", at.to_rfc3339_opts(SecondsFormat::Secs, true)),
+        Some(at) => format!("was last renewed at {}", timestamp(at)),
         None => "does not exist, or has never been held".to_owned(),
     };
     format!(

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 use tokio::time::{Instant, sleep};
 
@@ -18,7 +19,6 @@ use super::limiter::{RateLimiter, RateLimiterConfig};
 use super::metrics::QueueMetrics;
 use super::state::{Signals, State};
 use crate::clock::Clock;
-use crate::util::lock::Mutex;
 
 /// How often the gauges of unfinished work are updated, as in Kubernetes' component-base.
 const GAUGE_INTERVAL: Duration = Duration::from_millis(500);

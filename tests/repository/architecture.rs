@@ -21,7 +21,7 @@ struct Module {
 }
 
 /// Every module may use these.
-const EVERYWHERE: [&str; 3] = ["util::lock", "util::pattern", "util::percent"];
+const EVERYWHERE: [&str; 3] = ["util::pattern", "util::percent", "util::text"];
 const KUBERNETES: [&str; 2] = ["kube", "k8s_openapi"];
 const RUNTIMES: [&str; 4] = ["kube", "k8s_openapi", "tokio", "dashmap"];
 
@@ -35,11 +35,10 @@ const MODULES: &[Module] = &[
         forbidden_crates: &["kube", "k8s_openapi", "tokio", "dashmap", "serde", "serde_json", "axum"],
     },
     Module { name: "util", may_use: &[], forbidden_crates: &RUNTIMES },
-    Module { name: "util::lock", may_use: &[], forbidden_crates: &RUNTIMES },
+    Module { name: "util::text", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "util::pattern", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "util::percent", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "latest", may_use: &[], forbidden_crates: &KUBERNETES },
-    Module { name: "util::lru", may_use: &[], forbidden_crates: &RUNTIMES },
     Module { name: "clock", may_use: &["model", "latest"], forbidden_crates: &KUBERNETES },
     Module { name: "util::bucket", may_use: &["clock"], forbidden_crates: &KUBERNETES },
     Module { name: "waits", may_use: &[], forbidden_crates: &KUBERNETES },
@@ -59,7 +58,6 @@ const MODULES: &[Module] = &[
         name: "notify",
         may_use: &[
             "model",
-            "util::lru",
             "clock",
             "util::bucket",
             "file",
@@ -116,7 +114,6 @@ const MODULES: &[Module] = &[
             "mask",
             "model",
             "latest",
-            "util::lru",
             "clock",
             "util::bucket",
             "file",
@@ -154,7 +151,6 @@ const MODULES: &[Module] = &[
             "cache",
             "mask",
             "model",
-            "util::lru",
             "clock",
             "util::bucket",
             "schedule",
@@ -362,7 +358,7 @@ fn a_bad_sample_is_detected() {
             "sandbox must not use controllers",
         ),
         ("src/cluster/client.rs", "use crate::nowhere::Thing;", "cluster must not use nowhere"),
-        ("src/util/lru.rs", "use crate::clock::Clock;", "util::lru must not use clock"),
+        ("src/util/text.rs", "use crate::clock::Clock;", "util::text must not use clock"),
         ("src/main.rs", "use cronjob_controller::{cli, cluster};", "main must not use cluster"),
     ];
     for (path, text, expected) in cases {

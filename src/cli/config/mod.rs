@@ -36,6 +36,7 @@ use self::read::FileError;
 use crate::file::read_regular;
 use crate::manifest::fix_of_non_breaking_space;
 use crate::notify::NotificationConfig;
+use crate::util::text::decode;
 
 /// The path at which the Helm chart mounts the configuration file.
 pub(super) const IN_POD: &str = "/etc/cronjob-controller/config.yaml";
@@ -127,7 +128,7 @@ impl ConfigIssue {
 
 /// Names the cause in each error that may come from a non-breaking space in the file, which has these `bytes`.
 fn with_likely_fixes(mut issues: Vec<ConfigIssue>, bytes: &[u8]) -> Vec<ConfigIssue> {
-    let text = String::from_utf8_lossy(bytes);
+    let text = decode(bytes).text;
     let fixes = (1..).zip(text.lines()).filter_map(|(number, line)| Some((number, fix_of_non_breaking_space(line)?)));
     let fixes: BTreeMap<u64, _> = fixes.collect();
     for issue in &mut issues {

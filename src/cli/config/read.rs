@@ -12,6 +12,7 @@ use serde_saphyr::{Spanned, UserMessageFormatter};
 
 use super::fields::{Field, SchemaNode, ValueType, schema_tree};
 use super::notifications::Notifications;
+use crate::util::text::{Decoded, decode, line_of};
 
 /// An error in the file. `line` counts from 1, and is 0 if the error has no line. `field` is the path of the field, and
 /// is empty if the error concerns no field.
@@ -40,12 +41,12 @@ pub(super) fn read(
 ) -> (Vec<FieldValue>, Notifications, Vec<FileError>) {
     let mut reader =
         FileReader { found: Vec::new(), notifications: Notifications::default(), errors: Vec::new(), accepts };
-    match str::from_utf8(bytes) {
-        Ok(text) => reader.document(text),
-        Err(error) => {
-            let before = bytes.iter().take(error.valid_up_to()).filter(|byte| **byte == b'\n').count();
-            reader.add_error(before as u64 + 1, "", "not valid UTF-8".to_owned());
+    let Decoded { text, invalid_line } = decode(bytes);
+    match invalid_line.or_else(|| line_of(&text, '\0')) {
+        Some(line) => {
+            reader.add_error(line as u64, "", "not text in UTF-8, or in UTF-16 with a byte order mark".to_owned());
         }
+        None => reader.document(&text),
     }
     (reader.found, reader.notifications, reader.errors)
 }
@@ -457,8 +458,22 @@ mod tests {
     }
 
     #[test]
-    fn invalid_utf8_is_reported_with_its_line() {
-        let (.., errors) = read(&[HEAD.as_bytes(), b"metrics: \xff\n"].concat(), &accepts);
-        assert_eq!(errors, [FileError { line: 3, field: String::new(), message: "not valid UTF-8".to_owned() }]);
+    fn invalid_bytes_and_a_nul_are_reported_with_their_line() {
+        for line in [b"metrics: \xff\n", b"metrics: \0\n"] {
+            let (.., errors) = read(&[HEAD.as_bytes(), line].concat(), &accepts);
+            let message = "not text in UTF-8, or in UTF-16 with a byte order mark".to_owned();
+            assert_eq!(errors, [FileError { line: 3, field: String::new(), message }]);
+        }
+    }
+
+    #[test]
+    fn utf16_with_a_byte_order_mark_is_read_like_utf8() {
+        let text = format!("\u{feff}{HEAD}metrics:\n  bindAddress: ':9000' # Größe\n");
+        let (expected, ..) = read(text.as_bytes(), &accepts);
+        assert_eq!(expected.len(), 1);
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let (found, _, errors) = read(&Vec::from_iter(text.encode_utf16().flat_map(order)), &accepts);
+            assert_eq!((&found, errors), (&expected, Vec::new()));
+        }
     }
 }

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
-use chrono::{SecondsFormat, TimeDelta};
+use chrono::TimeDelta;
 
 use super::forecast::{ExcludedDays, Forecast, Start};
-use crate::model::WallTime;
+use crate::model::{WallTime, timestamp};
 use crate::util::escape;
 
 /// Formats all forecasts, separated by empty lines. The column IN is the time from `from` to each start.
@@ -62,7 +62,7 @@ fn starts(out: &mut String, forecast: &Forecast, from: WallTime) {
 fn row(start: &Start, from: WallTime) -> [String; 4] {
     [
         start.local.format("%a %Y-%m-%d %H:%M:%S %:z").to_string(),
-        start.utc.to_rfc3339_opts(SecondsFormat::Secs, true),
+        timestamp(start.utc),
         wait(start.utc - from),
         start.note.clone().unwrap_or_default(),
     ]

@@ -15,10 +15,12 @@
 //! - Events for a scheduled time have their own bucket in the spam filter, so that the events of runs that start cannot
 //!   crowd out the reason why one did not.
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
+use lru::LruCache;
 use rustc_hash::FxHasher;
 use smallvec::SmallVec;
 use std::hash::{Hash, Hasher};
@@ -29,10 +31,9 @@ use super::wire::{MAX_MESSAGE_BYTES, OutgoingEvent, name_for_scheduled_time, nam
 use crate::clock::Clock;
 use crate::model::{EventContent, ObjectReference, WallTime, shortened};
 use crate::util::bucket::Bucket;
-use crate::util::lru::Lru;
 
 /// The capacity of each of the correlator's LRU caches.
-const CACHE_CAPACITY: usize = 4096;
+const CACHE_CAPACITY: NonZeroUsize = NonZeroUsize::new(4096).unwrap();
 /// Events are combined from this many distinct messages on.
 const DISTINCT_MESSAGES: usize = 10;
 /// After a gap longer than this, the count of distinct messages starts again.
@@ -55,8 +56,8 @@ pub(crate) struct RecordedEvent {
 /// Remembers recent events in order to aggregate, count and filter new ones.
 #[derive(Debug)]
 pub(crate) struct Correlator {
-    similar: Lru<Arc<str>, Similar>,
-    counts: Lru<Arc<str>, Counted>,
+    similar: LruCache<Arc<str>, Similar>,
+    counts: LruCache<Arc<str>, Counted>,
     spam: SpamFilter,
     /// The nanoseconds in the last name that was built from a timestamp. It keeps names unique if the clock does not
     /// advance.
@@ -86,16 +87,16 @@ struct Counted {
 /// The spam filter's token buckets, by object and event type.
 #[derive(Debug)]
 struct SpamFilter {
-    buckets: Lru<Arc<str>, Bucket>,
+    buckets: LruCache<Arc<str>, Bucket>,
     clock: Clock,
 }
 
 impl Correlator {
     pub(crate) fn new(clock: Clock) -> Self {
         Self {
-            similar: Lru::new(CACHE_CAPACITY),
-            counts: Lru::new(CACHE_CAPACITY),
-            spam: SpamFilter { buckets: Lru::new(CACHE_CAPACITY), clock },
+            similar: LruCache::sparse(CACHE_CAPACITY),
+            counts: LruCache::sparse(CACHE_CAPACITY),
+            spam: SpamFilter { buckets: LruCache::sparse(CACHE_CAPACITY), clock },
             last_timestamp: 0,
         }
     }
@@ -110,7 +111,7 @@ impl Correlator {
     /// separately.
     fn combine(&mut self, batch: &Batch) -> bool {
         let recorded = &batch.recorded;
-        let similar = self.similar.get_or_put(key(recorded, &[recorded.event.reason]), || Similar {
+        let similar = self.similar.get_or_insert_mut(key(recorded, &[recorded.event.reason]), || Similar {
             messages: SmallVec::new(),
             last: batch.first,
         });
@@ -135,7 +136,7 @@ impl Correlator {
     /// Counting: adds `batch` to its Event and returns that. The spam filter can drop the write, but the count is kept.
     fn count(&mut self, batch: Batch, combined: bool) -> Option<OutgoingEvent> {
         let (identity, new_name) = self.identify(&batch.recorded, combined);
-        let counted = self.counts.get_or_put(identity, Counted::default);
+        let counted = self.counts.get_or_insert_mut(identity, Counted::default);
         let is_for_scheduled_time = batch.recorded.event.due_minutes.is_some() && !combined;
         if is_for_scheduled_time || counted.ends_before(&batch) {
             *counted = Counted { name: new_name, first: batch.first, ..Counted::default() };
@@ -210,14 +211,14 @@ impl SpamFilter {
         // The refill period is in wall time, which a simulated clock may run faster than the bucket's monotonic time.
         let refill = self.clock.lasting(SPAM_REFILL);
         let bucket_suffix: &[&str] = if recorded.event.due_minutes.is_some() { &["instant"] } else { &[] };
-        let bucket =
-            self.buckets.get_or_put(key(recorded, bucket_suffix), || Bucket::new(&self.clock, SPAM_BURST, refill));
+        let bucket = self
+            .buckets
+            .get_or_insert_mut(key(recorded, bucket_suffix), || Bucket::new(&self.clock, SPAM_BURST, refill));
         bucket.take().is_ok()
     }
 }
 
 /// A cache key: the component, the object, the event type and `more`, joined by newlines, which names cannot contain.
-/// It is an `Arc`, because an [`Lru`] stores each key twice.
 fn key(recorded: &RecordedEvent, more: &[&str]) -> Arc<str> {
     let about = &recorded.about;
     let object = [

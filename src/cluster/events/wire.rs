@@ -1,11 +1,10 @@
 //! The wire format of a core/v1 Event: its name, and the requests that create and patch it.
 
-use chrono::SecondsFormat;
 use http::Method;
 use serde_json::json;
 
 use crate::cluster::ApiRequest;
-use crate::model::{EventType, ObjectReference, WallTime};
+use crate::model::{EventType, ObjectReference, WallTime, timestamp};
 
 /// The limit for a combined message. It is the API server's limit for `note` in events.k8s.io.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 1024;
@@ -71,8 +70,8 @@ impl OutgoingEvent {
             "reason": self.reason,
             "message": self.message,
             "count": self.count,
-            "firstTimestamp": rfc3339(self.first),
-            "lastTimestamp": rfc3339(self.last),
+            "firstTimestamp": timestamp(self.first),
+            "lastTimestamp": timestamp(self.last),
             "source": { "component": self.component },
             "reportingComponent": self.component,
             "reportingInstance": "",
@@ -83,14 +82,10 @@ impl OutgoingEvent {
 
     /// The request that updates `count`, `lastTimestamp` and `message` of an existing Event.
     pub(crate) fn patch(&self) -> Result<ApiRequest, http::Error> {
-        let body = json!({ "count": self.count, "lastTimestamp": rfc3339(self.last), "message": self.message });
+        let body = json!({ "count": self.count, "lastTimestamp": timestamp(self.last), "message": self.message });
         let uri = format!("/api/v1/namespaces/{}/events/{}", self.namespace(), self.name);
         ApiRequest::new(Method::PATCH, uri, "application/merge-patch+json", body.to_string().into_bytes())
     }
-}
-
-fn rfc3339(at: WallTime) -> String {
-    at.to_rfc3339_opts(SecondsFormat::Secs, true)
 }
 
 /// The name of an Event that is emitted once per scheduled time: `<object>.<reason>.<unix minutes>`, in lower case. For

@@ -5,10 +5,9 @@
 
 use std::time::Duration;
 
-use chrono::SecondsFormat;
 use serde_json::{Map, Value, json};
 
-use crate::model::{ApiFailure, ObjectReference, Uid, WallTime};
+use crate::model::{ApiFailure, ObjectReference, Uid, WallTime, micro_timestamp};
 
 pub(super) const API_VERSION: &str = "coordination.k8s.io/v1";
 
@@ -96,10 +95,10 @@ impl Lease {
         let spec = &mut claimed.spec;
         spec.insert("holderIdentity".into(), json!(identity));
         spec.insert("leaseDurationSeconds".into(), json!(duration.as_secs()));
-        spec.insert("renewTime".into(), micros(now));
+        spec.insert("renewTime".into(), micro_timestamp(now).into());
         spec.insert("leaseTransitions".into(), json!(transitions));
         if holder_changes {
-            spec.insert("acquireTime".into(), micros(now));
+            spec.insert("acquireTime".into(), micro_timestamp(now).into());
         }
         claimed
     }
@@ -111,8 +110,8 @@ impl Lease {
         spec.insert("holderIdentity".into(), json!(""));
         // The API server rejects a duration of zero.
         spec.insert("leaseDurationSeconds".into(), json!(1));
-        spec.insert("renewTime".into(), micros(at));
-        spec.insert("acquireTime".into(), micros(at));
+        spec.insert("renewTime".into(), micro_timestamp(at).into());
+        spec.insert("acquireTime".into(), micro_timestamp(at).into());
         released
     }
 
@@ -140,11 +139,6 @@ impl Lease {
         let metadata = self.rest.get("metadata");
         metadata.and_then(|metadata| metadata.get(field)).and_then(Value::as_str).unwrap_or_default()
     }
-}
-
-/// Formats a `metav1.MicroTime`.
-fn micros(at: WallTime) -> Value {
-    json!(at.to_rfc3339_opts(SecondsFormat::Micros, true))
 }
 
 /// The failure for an unusable response. Its code is 0, as if no response had arrived.

@@ -2,9 +2,10 @@
 //! as [`Leadership`].
 
 use std::fmt;
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -15,7 +16,6 @@ use tokio::time::Instant;
 use crate::clock::Clock;
 use crate::model::WallTime;
 use crate::telemetry::{Health, Scope};
-use crate::util::lock::Mutex;
 
 /// How long after the lease duration the liveness check fails, as in kube-controller-manager.
 const TOLERANCE: Duration = Duration::from_secs(20);

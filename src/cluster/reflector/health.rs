@@ -1,12 +1,11 @@
 //! The state of a reflector, as health checks and status pages see it.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
-
-use crate::util::lock::Mutex;
 
 /// A reflector that shows no activity for this long, not counting its backoff, is stuck. All its waits time out sooner,
 /// whatever the API server does; the longest is that for an idle watch.

@@ -10,15 +10,15 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use super::Cached;
 use crate::latest::Latest;
 use crate::model::{ObjectKey, Uid, compare_versions};
-use crate::util::lock::RwLock;
 
 /// The cached objects of one kind. Cheap to clone; clones share the cache.
 pub struct Store<T> {

@@ -5,13 +5,14 @@
 //! - A request waits for a renewal only if the credential has expired or was rejected.
 //! - A failed renewal keeps the previous credential.
 
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use http::HeaderValue;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::task::TaskTracker;
 
@@ -20,7 +21,6 @@ use super::certificate::Identity;
 use crate::clock::Clock;
 use crate::cluster::failure::transport_failure;
 use crate::model::WallTime;
-use crate::util::lock::Mutex;
 
 /// Renewal starts this long before expiry, or after half of the remaining lifetime if that is later.
 const RENEW_AHEAD: Duration = Duration::from_secs(60);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use http::uri::Scheme;
 use kube::Config;
 use kube::client::ConfigExt;
+use parking_lot::Mutex;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -18,7 +19,6 @@ use tower::BoxError;
 
 use super::certificate;
 use crate::file::read_regular;
-use crate::util::lock::Mutex;
 
 /// TLS settings without a client certificate.
 pub(super) fn tls_config(config: &Config) -> Result<ClientConfig, BoxError> {

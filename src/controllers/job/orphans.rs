@@ -3,10 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use lru::LruCache;
+use parking_lot::Mutex;
 
 use super::actor::retry_of;
 use super::calls::Calls;
@@ -19,14 +22,12 @@ use crate::jobs::{
     self, Answer, MAX_PODS_PER_STEP, StepError, free, is_gone, kept_finalizer, orphan, sweep_result, target_is_gone,
 };
 use crate::model::{LabelSelector, ObjectKey, Pod, RequestGroup, Uid, WallTime};
-use crate::util::lock::Mutex;
-use crate::util::lru::Lru;
 
 /// After a conflict, how long to wait for the watch event of the changed Pod before retrying without it.
 const RETRY_CONFLICT_AFTER: Duration = Duration::from_secs(120);
 
 /// The most uids that [`DeletedJobs`] remembers.
-const REMEMBERED: usize = 4096;
+const REMEMBERED: NonZeroUsize = NonZeroUsize::new(4096).unwrap();
 
 /// A key of the orphan queue, which selects the Pods to check.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -66,21 +67,21 @@ pub(super) struct Orphans {
 
 /// The Jobs whose deletion a GET has confirmed. A uid is never reused, so this saves a GET for each later change of
 /// their Pods.
-pub(super) struct DeletedJobs(Mutex<Lru<Uid, ()>>);
+pub(super) struct DeletedJobs(Mutex<LruCache<Uid, ()>>);
 
 impl Default for DeletedJobs {
     fn default() -> Self {
-        Self(Mutex::new(Lru::new(REMEMBERED)))
+        Self(Mutex::new(LruCache::sparse(REMEMBERED)))
     }
 }
 
 impl DeletedJobs {
     fn contains(&self, uid: &Uid) -> bool {
-        self.0.lock().get(uid).is_some()
+        self.0.lock().contains(uid)
     }
 
     fn insert(&self, uid: Uid) {
-        self.0.lock().get_or_put(uid, || ());
+        self.0.lock().put(uid, ());
     }
 }
 

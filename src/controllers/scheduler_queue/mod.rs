@@ -19,6 +19,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -31,7 +32,6 @@ use crate::clock::Clock;
 use crate::cluster::Change;
 use crate::model::{BatchJob, ObjectKey, Pod, RequestGroup, WallTime};
 use crate::telemetry::JobMetrics;
-use crate::util::lock::Mutex;
 
 /// Enqueues a Job in the Job controller of one namespace scope.
 type Enqueue = Arc<dyn Fn(ObjectKey) + Send + Sync>;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -11,7 +12,6 @@ use prometheus_client::registry::Registry;
 use super::record::{API_VERSION, Difference, Record, Report, Summary, UNEXPLAINED, time};
 use crate::model::WallTime;
 use crate::reconcile::Rule;
-use crate::util::lock::Mutex;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct InstantLabels {

@@ -8,7 +8,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::outbreak::{Condition, Member, MemberId, Outbreak, Turn, id_of};
 use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
-use crate::model::{CauseKey, Flavor, Notification, NotificationKind, ObjectKey};
+use crate::model::{CauseKey, Flavor, Notification, NotificationKind, ObjectKey, timestamp};
 use crate::notify::text::{self, MessageContext};
 
 /// The limit for a list of CronJobs.
@@ -235,7 +235,7 @@ fn cronjobs(members: &[Member], is_wanted: impl Fn(&Member) -> bool) -> Vec<Obje
 }
 
 fn since(members: &[Member]) -> String {
-    members.iter().map(|member| member.since).min().map(text::timestamp).unwrap_or_default()
+    members.iter().map(|member| member.since).min().map(timestamp).unwrap_or_default()
 }
 
 fn named(label: &str, cronjobs: &[ObjectKey]) -> Option<Part> {

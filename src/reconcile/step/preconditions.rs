@@ -8,13 +8,13 @@ use chrono::TimeDelta;
 use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::limits::update_pause;
-use super::outcomes::{RFC_3339, mark_started, observe, observe_gone, observe_unlisted};
+use super::outcomes::{mark_started, observe, observe_gone, observe_unlisted};
 use super::outputs::Outputs;
 use super::phase::{Flow, Stop};
 use super::problems::report_problems;
 use super::skips::{first_unsettled, skip_replaced_schedule};
 use super::status::StatusDraft;
-use crate::model::{EventType, InvalidReason, Reason};
+use crate::model::{EventType, InvalidReason, Reason, timestamp};
 use crate::plan::{InvalidSchedule, PendingRuns, RunHold};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
@@ -109,7 +109,7 @@ fn report_zone_in_schedule(inputs: &Inputs<'_>, outputs: &mut Outputs) {
 fn report_status_ahead(inputs: &Inputs<'_>, status: &StatusDraft, outputs: &mut Outputs) {
     let Some(last) = status.last_schedule_time() else { return };
     if last.signed_duration_since(inputs.now) > AHEAD_BY {
-        let shown = last.format(RFC_3339);
+        let shown = timestamp(last);
         let message = format!("Nothing starts before status.lastScheduleTime, which lies ahead of the clock: {shown}");
         outputs.emit(EventType::Warning, "LastScheduleTimeAhead", message);
         outputs.validity = CronJobValidity::Invalid(InvalidReason::LastScheduleTime);

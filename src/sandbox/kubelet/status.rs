@@ -4,8 +4,7 @@
 use serde_json::{Value, json};
 
 use super::view::{Container, PodView};
-use crate::model::WallTime;
-use crate::sandbox::store::timestamp;
+use crate::model::{WallTime, timestamp};
 
 /// The conditions that the kubelet owns, in the order in which it writes them.
 const KUBELET_CONDITIONS: [&str; 4] = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"];

@@ -15,7 +15,6 @@
 //!   own connections.
 //! - Random choices depend only on the seed and the Job's key, not on the order of events.
 
-mod duration;
 pub(super) mod plan;
 pub(super) mod pods;
 mod status;
@@ -38,8 +37,6 @@ use super::shared::Shared;
 use timeline::{Timeline, Write};
 use timers::sleep_until;
 use view::Flavor;
-
-pub use duration::parse_duration;
 
 /// The maximum number of timers handled before yielding to other tasks.
 const BATCH: usize = 256;

@@ -6,7 +6,8 @@ use std::time::Duration;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use super::{Outcome, RunnerOptions, parse_duration};
+use super::{Outcome, RunnerOptions};
+use crate::schedule::parse_duration_ns;
 
 /// The annotation for the run's duration, such as `90s`.
 pub(super) const DURATION: &str = "sandbox.cronjob-controller.dev/duration";
@@ -28,8 +29,9 @@ impl RunAnnotations {
     /// Parses the annotations, which `annotation` looks up by name. `who` is the object's key, for log messages.
     pub(in crate::sandbox) fn read(who: &str, annotation: impl Fn(&str) -> Option<String>) -> Self {
         let code = |text: &str| text.parse().ok().filter(|code| (1..=255).contains(code));
+        let duration = |text: &str| u64::try_from(parse_duration_ns(text).ok()?).ok().map(Duration::from_nanos);
         Self {
-            duration: read(who, DURATION, annotation(DURATION), parse_duration),
+            duration: read(who, DURATION, annotation(DURATION), duration),
             outcome: read(who, OUTCOME, annotation(OUTCOME), Outcome::parse),
             exit_code: read(who, EXIT_CODE, annotation(EXIT_CODE), code),
         }

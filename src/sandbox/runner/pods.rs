@@ -2,8 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::model::WallTime;
-use crate::sandbox::store::timestamp;
+use crate::model::{WallTime, timestamp};
 
 /// The text that `kubectl logs` shows for one container.
 #[derive(Clone, Debug, PartialEq, Eq)]

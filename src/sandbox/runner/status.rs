@@ -3,8 +3,7 @@
 use serde_json::{Value, json};
 
 use super::view::JobView;
-use crate::model::WallTime;
-use crate::sandbox::store::timestamp;
+use crate::model::{WallTime, timestamp};
 
 /// Why a batch/v1 Job fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

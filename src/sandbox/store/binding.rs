@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
+use super::Store;
 use super::object::child_mut;
-use super::{Store, meta};
-use crate::model::WallTime;
+use crate::model::{WallTime, timestamp};
 use crate::sandbox::resources::find;
 
 impl Store {
@@ -25,7 +25,7 @@ impl Store {
         if let Some(conditions) = conditions.as_array_mut() {
             conditions.retain(|condition| condition["type"] != "PodScheduled");
             conditions.push(json!({
-                "type": "PodScheduled", "status": "True", "lastProbeTime": Value::Null, "lastTransitionTime": meta::timestamp(now),
+                "type": "PodScheduled", "status": "True", "lastProbeTime": Value::Null, "lastTransitionTime": timestamp(now),
             }));
         }
         self.put(pods, pod.key.clone(), &value);

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::meta;
 use super::object::{Object, child_mut, metadata_mut};
-use crate::model::WallTime;
+use crate::model::{WallTime, timestamp};
 use crate::sandbox::resources::Resource;
 
 /// The finalizer for orphan deletion, which keeps the dependents.
@@ -145,7 +145,7 @@ fn first_grace(pod: &Value, asked_s: Option<i64>) -> i64 {
 
 fn write_grace(value: &mut Value, due: WallTime, period_s: i64) {
     let metadata = metadata_mut(value);
-    metadata.insert("deletionTimestamp".to_owned(), meta::timestamp(due).into());
+    metadata.insert("deletionTimestamp".to_owned(), timestamp(due).into());
     metadata.insert("deletionGracePeriodSeconds".to_owned(), period_s.into());
 }
 
@@ -155,7 +155,7 @@ fn mark(resource: &Resource, value: &mut Value, deleting: bool, now: WallTime) {
         return;
     }
     if resource.plural == "namespaces" {
-        metadata_mut(value).insert("deletionTimestamp".to_owned(), meta::timestamp(now).into());
+        metadata_mut(value).insert("deletionTimestamp".to_owned(), timestamp(now).into());
         child_mut(value, "status").insert("phase".to_owned(), "Terminating".into());
     } else {
         write_grace(value, now, 0);

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value, json};
 
 use super::object::{child_mut, metadata_mut};
-use crate::model::WallTime;
+use crate::model::{WallTime, timestamp};
 use crate::sandbox::call::Subresource;
 use crate::sandbox::resources::Resource;
 
@@ -15,11 +15,6 @@ const SERVER_FIELDS: [&str; 5] =
 /// Fields of `metadata` that are dropped from every write. The sandbox has no field management, and it adds the
 /// resource version when it encodes the object.
 const DROPPED_FIELDS: [&str; 3] = ["managedFields", "selfLink", "resourceVersion"];
-
-/// Formats a time as a `metav1.Time`: RFC 3339 in UTC, with whole seconds.
-pub(in crate::sandbox) fn timestamp(now: WallTime) -> String {
-    now.format("%Y-%m-%dT%H:%M:%SZ").to_string()
-}
 
 /// Sets the name, uid and other server-owned fields of a new object, and drops what a create may not set.
 pub(super) fn on_create(

@@ -36,8 +36,6 @@ pub use log::{Change, Entry, Expired, Log};
 pub use object::{Object, encode, key_of, prefix};
 pub use read::{ListSource, revision_of};
 
-pub(super) use meta::timestamp;
-
 use object::metadata_mut;
 
 use super::call::{Call, Subresource, Verb};

@@ -16,9 +16,9 @@ use std::fmt;
 use std::sync::{LazyLock, OnceLock};
 
 use chrono::{DateTime, Utc};
+use parking_lot::Mutex;
 
 use super::error::ZoneError;
-use crate::util::lock::Mutex;
 pub(super) use table::{IrregularChange, OffsetPeriod, Table};
 
 /// Version of the IANA data that zones are made from, e.g. `2026f`.

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
@@ -18,7 +19,6 @@ use super::first_lists::FirstListsWait;
 use crate::clock::Clock;
 use crate::model::ObjectKey;
 use crate::monitor::FirstLists;
-use crate::util::lock::Mutex;
 
 /// The time between two turns, for 25 writes a second.
 const INTERVAL: Duration = Duration::from_millis(40);

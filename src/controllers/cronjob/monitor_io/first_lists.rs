@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -13,7 +14,6 @@ use crate::cache::FirstList;
 use crate::clock::Clock;
 use crate::model::ObjectKey;
 use crate::monitor::FirstLists;
-use crate::util::lock::Mutex;
 
 /// How long the first stage lasts, and how long a list may go without progress.
 pub(super) const SHORT_WAIT: Duration = Duration::from_secs(15);

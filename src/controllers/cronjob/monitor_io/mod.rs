@@ -21,6 +21,7 @@ use std::sync::{Arc, OnceLock};
 
 use dashmap::DashMap;
 use futures::future::join;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use self::first_histories::FirstHistories;
@@ -42,7 +43,6 @@ use crate::model::{CronJob, Flavor, ObjectKey};
 use crate::monitor::{Effect, Monitor, MonitorState, MonitorSummary};
 use crate::plan::{CronJobObject, PREFIX};
 use crate::reconcile::HistoryHandle;
-use crate::util::lock::Mutex;
 
 /// The state that only reporting needs. No scheduling decision reads it.
 pub(super) struct MonitorIo {

@@ -3,12 +3,15 @@
 //!
 //! The controller may not read namespaces. It asks with the dry run of an event, which a terminating namespace rejects.
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
 use http::Request;
 use http::header::CONTENT_TYPE;
+use lru::LruCache;
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -19,13 +22,11 @@ use crate::controllers::cronjob::shared::Shared;
 use crate::model::{CronJob, JobObject, Notification, WallTime};
 use crate::monitor::Sources;
 use crate::plan::CronJobObject;
-use crate::util::lock::Mutex;
-use crate::util::lru::Lru;
 
 /// The shortest interval between two requests about one namespace.
 const ASK_AGAIN_AFTER: TimeDelta = TimeDelta::seconds(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-const REMEMBERED_NAMESPACES: usize = 1024;
+const REMEMBERED_NAMESPACES: NonZeroUsize = NonZeroUsize::new(1024).unwrap();
 
 #[derive(Default)]
 struct Known {
@@ -34,21 +35,21 @@ struct Known {
     terminating: Option<WallTime>,
 }
 
-pub(super) struct Namespaces(Mutex<Lru<Arc<str>, Known>>);
+pub(super) struct Namespaces(Mutex<LruCache<Arc<str>, Known>>);
 
 impl Namespaces {
     pub(super) fn new() -> Self {
-        Self(Mutex::new(Lru::new(REMEMBERED_NAMESPACES)))
+        Self(Mutex::new(LruCache::sparse(REMEMBERED_NAMESPACES)))
     }
 
     fn edit<T>(&self, namespace: &Arc<str>, edit: impl FnOnce(&mut Known) -> T) -> T {
-        edit(self.0.lock().get_or_put(namespace.clone(), Known::default))
+        edit(self.0.lock().get_or_insert_mut(namespace.clone(), Known::default))
     }
 
     /// Changes the cause of a problem if the namespace of `cronjob` is being deleted. A newer CronJob is in a namespace
     /// that was created again.
     pub(super) fn explain(&self, cronjob: &CronJob, notification: &mut Notification) {
-        let terminating = self.0.lock().get(&cronjob.key.namespace).and_then(|known| known.terminating);
+        let terminating = self.0.lock().peek(&cronjob.key.namespace).and_then(|known| known.terminating);
         if notification.kind.is_problem() && cronjob.creation_time.is_some_and(|created| Some(created) <= terminating) {
             notification.cause = Some(Notification::NAMESPACE_DELETED.to_owned());
             notification.message = Some("Its namespace is being deleted".to_owned());

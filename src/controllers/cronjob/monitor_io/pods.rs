@@ -3,9 +3,12 @@
 //!
 //! A Job can have thousands of Pods, so the handler of a watch event never iterates over the other Pods of the Job.
 
-use std::sync::{Arc, MutexGuard};
+use std::num::NonZeroUsize;
+use std::sync::Arc;
 
 use chrono::TimeDelta;
+use lru::LruCache;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::first_lists::SHORT_WAIT;
 use crate::api::ResourceKind;
@@ -16,10 +19,8 @@ use crate::diagnosis::{FormerPods, PodAttempt, PodStage, StoredEvent};
 use crate::health::{Queues, Stage};
 use crate::model::{Flavor, JobObject, ObjectKey, Uid, WallTime};
 use crate::query::Evidence;
-use crate::util::lock::Mutex;
-use crate::util::lru::Lru;
 
-const REMEMBERED_JOBS: usize = 8192;
+const REMEMBERED_JOBS: NonZeroUsize = NonZeroUsize::new(8192).unwrap();
 /// A Pod that takes longer than this from its creation to its start counts as late.
 const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
 
@@ -27,7 +28,7 @@ const STARTS_WITHIN: TimeDelta = TimeDelta::seconds(30);
 #[derive(Clone)]
 pub(in crate::controllers::cronjob) struct Pods {
     current: CacheView<CachedPod, PodAttempt>,
-    remembered: Arc<Mutex<Lru<Uid, Remembered>>>,
+    remembered: Arc<Mutex<LruCache<Uid, Remembered>>>,
     events: Cache<StoredEvent>,
     /// Shared by the controllers of all APIs and namespaces.
     pub(in crate::controllers::cronjob) queues: Arc<Queues>,
@@ -46,7 +47,7 @@ struct Remembered {
 
 impl Pods {
     pub(super) fn new(caches: &Caches, flavor: Flavor, queues: Arc<Queues>) -> Self {
-        let remembered = Arc::new(Mutex::new(Lru::new(REMEMBERED_JOBS)));
+        let remembered = Arc::new(Mutex::new(LruCache::sparse(REMEMBERED_JOBS)));
         Self { current: caches.attempts(flavor), remembered, events: caches.events.clone(), queues }
     }
 
@@ -77,7 +78,7 @@ impl Pods {
         for job in jobs {
             // The cache is read first, because a Pod moves from there to `remembered`, and must not be missed.
             let current = self.current.children(&job.uid);
-            let remembered = self.remembered().get(&job.uid).cloned().unwrap_or_default();
+            let remembered = self.remembered().peek(&job.uid).cloned().unwrap_or_default();
             let pods = remembered.pods.with(current);
             events.extend(remembered.admission.and_then(|read| read.1));
             events.extend(pods.iter().map(|pod| &pod.uid).chain([&job.uid]).flat_map(|uid| self.events.children(uid)));
@@ -91,7 +92,7 @@ impl Pods {
 
     /// Whether `job` has a Warning event or has had a Pod with a problem. This is much cheaper than a diagnosis.
     pub(super) fn may_hold_up(&self, job: &Uid) -> bool {
-        self.has_events(job) || self.remembered().get(job).is_some_and(|remembered| remembered.had_problem)
+        self.has_events(job) || self.remembered().peek(job).is_some_and(|remembered| remembered.had_problem)
     }
 
     /// Whether all Pods of `job` have ended, and one has succeeded.
@@ -103,7 +104,7 @@ impl Pods {
 
     /// Whether a Pod of `job` was deleted before it had succeeded.
     pub(super) fn has_deleted_pod(&self, job: &Uid) -> bool {
-        let pods = self.remembered().get(job).map(|remembered| remembered.pods.clone().with(Vec::new()));
+        let pods = self.remembered().peek(job).map(|remembered| remembered.pods.clone().with(Vec::new()));
         pods.iter().flatten().any(|pod| pod.is_deleting() && !pod.has_succeeded())
     }
 
@@ -116,33 +117,33 @@ impl Pods {
     fn note_problems(&self, pod: &Arc<PodAttempt>, is_gone: bool) {
         let has_problem = !is_gone && (pod.has_problem() || self.has_events(&pod.uid));
         let mut jobs = self.remembered();
-        if has_problem || jobs.get(&pod.job).is_some_and(|remembered| remembered.had_problem) {
-            let remembered = jobs.get_or_put(pod.job.clone(), Remembered::default);
+        if has_problem || jobs.peek(&pod.job).is_some_and(|remembered| remembered.had_problem) {
+            let remembered = jobs.get_or_insert_mut(pod.job.clone(), Remembered::default);
             remembered.had_problem = true;
             remembered.pods.follow_failures(pod);
         }
     }
 
-    fn remembered(&self) -> MutexGuard<'_, Lru<Uid, Remembered>> {
+    fn remembered(&self) -> MutexGuard<'_, LruCache<Uid, Remembered>> {
         self.remembered.lock()
     }
 
     pub(in crate::controllers::cronjob) fn forget(&self, job: &Uid) {
-        self.remembered().remove(job);
+        self.remembered().pop(job);
     }
 
     fn remember(&self, pod: Arc<PodAttempt>) {
-        self.remembered().get_or_put(pod.job.clone(), Remembered::default).pods.remember(pod);
+        self.remembered().get_or_insert_mut(pod.job.clone(), Remembered::default).pods.remember(pod);
     }
 
     pub(super) fn admission_read_at(&self, job: &Uid) -> Option<WallTime> {
-        Some(self.remembered().get(job)?.admission.as_ref()?.0)
+        Some(self.remembered().peek(job)?.admission.as_ref()?.0)
     }
 
     /// Records that the PodGroup events of `job` were read at `now`. Without a new `rejection`, the known one stays.
     pub(super) fn set_admission(&self, job: &Uid, now: WallTime, rejection: Option<StoredEvent>) {
         let mut remembered = self.remembered();
-        let admission = &mut remembered.get_or_put(job.clone(), Remembered::default).admission;
+        let admission = &mut remembered.get_or_insert_mut(job.clone(), Remembered::default).admission;
         let rejection = rejection.map(Arc::new).or(admission.take().and_then(|read| read.1));
         *admission = Some(Box::new((now, rejection)));
     }
