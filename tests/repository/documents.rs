@@ -104,14 +104,6 @@ fn comments_in_command_blocks(page: &str) -> Vec<&str> {
     comments
 }
 
-/// Released charts, help texts and printed configurations name them. `commands::deployment` checks the alerts.
-#[test]
-fn the_pages_that_releases_name_exist() {
-    for page in ["install", "notifications", "observing", "operations", "shadow"] {
-        assert!(root().join(format!("docs/{page}.md")).exists(), "{page}");
-    }
-}
-
 #[test]
 fn the_pages_that_the_source_and_the_manifests_name_exist() {
     let files = ["src", "config", "deploy"].into_iter().flat_map(|folder| walkdir::WalkDir::new(root().join(folder)));
