@@ -1,11 +1,9 @@
 //! The JSON of the incident and of the undelivered notifications in a CronJob's run history annotation. The incident is
-//! the record of what is wrong with the CronJob and which receivers were notified. Field names such as `alarm`,
-//! `unsent` and `deliveries` refer to the top level of the annotation, which `history.rs` defines.
+//! the record of what is wrong with the CronJob and which receivers were notified. Field names such as `unsent`
+//! and `deliveries` refer to the top level of the annotation, which `history.rs` defines.
 //!
-//! Older releases must be able to read the annotation. Release 0.3.0 reads each notification in `alarm` and `unsent` as
-//! a JSON array, and rejects the whole history if such an array has more elements than it expects. Newer data is
-//! therefore in the parallel list `deliveries`. Release 0.4.0 is as strict about that list, which is why
-//! `unsentDetails` is a third one.
+//! A notification is spread over three parallel lists. The elements of the first two are JSON arrays, to which nothing
+//! can be added: a reader rejects the whole history if such an array is longer than it expects.
 
 use std::sync::Arc;
 
@@ -15,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::decode::Time;
 use crate::model::{Announcement, Health, IncidentCondition, NotificationKind, RunKey, SuccessClock};
 
-/// A notification in `unsent` or `alarm`. It is an array of the kind, the run's scheduled time, the number of
+/// A notification in `unsent`. It is an array of the kind, the run's scheduled time, the number of
 /// consecutive failures and, for a manual run or a backfill, the id of the request.
 #[derive(Serialize, Deserialize)]
 pub(super) struct WireAnnouncement<'a>(
@@ -91,46 +89,24 @@ impl WireAnnouncement<'_> {
         )
     }
 
-    /// The value of `alarm`, which is the form in which release 0.3.0 reads an open problem. Returns `None` if the
-    /// problem has ended.
-    pub(super) fn alarm(problem: &IncidentCondition, failures_in_a_row: u32) -> Option<Self> {
-        let alarm = || {
-            Self(problem.health.kind().as_str(), Time(problem.run.at), failures_in_a_row, problem.run.request.clone())
-        };
-        problem.ended.is_none().then(alarm)
-    }
-
-    pub(super) fn into_model(self, delivery: Option<WireDelivery>, details: WireDetails) -> Option<Announcement> {
+    pub(super) fn into_model(self, delivery: Option<&WireDelivery>, details: WireDetails) -> Option<Announcement> {
         let Self(kind, Time(at), failures_in_a_row, request) = self;
-        let (time, to) = delivery
-            .and_then(|WireDelivery(after_s, to)| Some((at.checked_add_signed(TimeDelta::try_seconds(after_s)?)?, to)))
-            .unzip();
+        let delay = delivery.and_then(|WireDelivery(after_s, _)| TimeDelta::try_seconds(*after_s));
         Some(Announcement {
             kind: NotificationKind::parse(kind)?,
             run: RunKey { at, request, job: details.job },
             failures_in_a_row,
-            time,
-            to: to.flatten(),
+            time: at.checked_add_signed(delay.unwrap_or_default()).unwrap_or(at),
+            to: delivery.and_then(|WireDelivery(_, to)| to.clone()),
             settled: details.settled,
             is_follow_up: details.is_follow_up,
-        })
-    }
-
-    /// Rebuilds the problem from `alarm`, for a history that release 0.3.0 wrote.
-    pub(super) fn into_problem(self) -> Option<IncidentCondition> {
-        let Self(kind, Time(at), _, request) = self;
-        let mut healths = [Health::Blocked, Health::Failing, Health::Missed].into_iter();
-        let health = healths.find(|health| health.kind().as_str() == kind)?;
-        Some(IncidentCondition {
-            notified: None,
-            ..IncidentCondition::new(health, RunKey { at, request, job: None }, at)
         })
     }
 }
 
 impl WireDelivery {
-    pub(super) fn of(announcement: &Announcement) -> Option<Self> {
-        Some(Self((announcement.time? - announcement.run.at).num_seconds(), announcement.to.clone()))
+    pub(super) fn of(announcement: &Announcement) -> Self {
+        Self((announcement.time - announcement.run.at).num_seconds(), announcement.to.clone())
     }
 }
 
@@ -164,10 +140,8 @@ impl WireClock {
 }
 
 impl WireCondition<'_> {
-    /// Returns `None` for a condition that was rebuilt from `alarm` and so has no list of notified receivers. That
-    /// field alone already holds all that is known.
-    pub(super) fn of(condition: &IncidentCondition) -> Option<Self> {
-        Some(Self {
+    pub(super) fn of(condition: &IncidentCondition) -> Self {
+        Self {
             health: condition.health.as_str(),
             since: Time(condition.since),
             ended: condition.ended.map(Time),
@@ -176,11 +150,11 @@ impl WireCondition<'_> {
             job: condition.run.job.clone(),
             kinds: condition.kinds.iter().map(NotificationKind::as_str).collect(),
             needs: Some(condition.needs).filter(|needs| *needs > 0),
-            notified: condition.notified.clone()?,
+            notified: condition.notified.clone(),
             without_output: condition.without_output.clone(),
             notified_at: (condition.notified_at != condition.since).then_some(Time(condition.notified_at)),
             news: condition.has_unreported_change,
-        })
+        }
     }
 
     pub(super) fn into_model(self) -> Option<IncidentCondition> {
@@ -191,7 +165,7 @@ impl WireCondition<'_> {
             run: RunKey { at: self.at.0, request: self.request, job: self.job },
             kinds: self.kinds.into_iter().filter_map(NotificationKind::parse).collect(),
             needs: self.needs.unwrap_or(0),
-            notified: Some(self.notified),
+            notified: self.notified,
             without_output: self.without_output,
             notified_at: self.notified_at.unwrap_or(self.since).0,
             has_unreported_change: self.news,

@@ -12,7 +12,7 @@ use super::coordinator::Coordinator;
 use super::edits::Edit;
 use crate::model::{
     ApiFailure, Class, CronJob, CronJobSelector, CronJobStatus, EventContent, FinishedRun, History, InvalidReason, Job,
-    NewJob, ObjectKey, RequestGroup, RunRecord, Uid, WallTime,
+    NewJob, NotificationRoute, ObjectKey, RequestGroup, RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 
@@ -46,6 +46,8 @@ pub(crate) struct Context {
     pub(crate) first_pods_requested_at: Box<[(Uid, WallTime)]>,
     /// For a CronJob that has been released: a Job of ours that its status lacks.
     pub(crate) left_behind: Option<Arc<Job>>,
+    /// The CronJob's receivers, if its stored history has unaddressed parts.
+    pub(crate) route: Option<Box<NotificationRoute>>,
 }
 
 /// This replica became the leader after another one.

@@ -1,7 +1,10 @@
-//! Tests of the run history annotation: the formats of all releases survive a round trip, the size stays within its
+//! Tests of the run history annotation: what any release has written is read whole, the size stays within its
 //! limit, and dropping old entries loses nothing that the controller still needs.
 
+use serde_json::{Value, json};
+
 use super::*;
+use crate::model::{Health, Kinds, NotificationKind, NotificationRoute, Recipient};
 
 /// A history as users have it stored in their clusters. Fields may be added to it, but existing ones must never change.
 const VERSION_1: &str = concat!(
@@ -20,10 +23,40 @@ const VERSION_1: &str = concat!(
     r#""result":"skipped","reason":"Forbid","job":"c-1"}]}"#,
 );
 
+fn time(text: &str) -> crate::model::WallTime {
+    format!("2026-03-01T{text}Z").parse().unwrap()
+}
+
+/// Decodes `text`, and checks that the value holds each field: encoding it gives them back. `alarm` has become
+/// `problem`, and a field may have been added.
+fn decode_whole(text: &str) -> Arc<History> {
+    let mut fields: serde_json::Map<String, Value> = serde_json::from_str(text).unwrap();
+    let uid = fields["uid"].as_str().unwrap().into();
+    let StoredHistory::Valid(history) = decode_history(text, &uid) else { panic!("{text} is not valid") };
+    if let Some(alarm) = fields.remove("alarm") {
+        let problem = history.incident().problem.as_ref().unwrap();
+        assert_eq!(
+            [json!(problem.health.kind().as_str()), json!(Time(problem.run.at))],
+            alarm.as_array().unwrap()[..2]
+        );
+    }
+    let mut written: serde_json::Map<String, Value> = serde_json::from_str(&encode_history(&history, &uid)).unwrap();
+    let Unaddressed { problem, unsent } = history.reports.unaddressed;
+    let estimates_ends = !fields.contains_key("trimmedEnd") && !fields.contains_key("trimmedRequestEnd");
+    written.retain(|name, _| match name.as_str() {
+        "problem" => !problem,
+        "deliveries" => !unsent,
+        "trimmedEnd" | "trimmedRequestEnd" => !estimates_ends,
+        _ => true,
+    });
+    assert_eq!(written, fields);
+    history
+}
+
 #[test]
-fn version_1_is_read_and_written_without_loss() {
-    let StoredHistory::Valid(history) = decode_history(VERSION_1, &"u".into()) else { panic!("not valid") };
-    assert_eq!(encode_history(&history, &"u".into()), VERSION_1);
+fn version_1_is_read_whole_and_the_end_of_its_dropped_entries_is_estimated() {
+    let oldest = Some(time("08:00:00"));
+    assert_eq!(decode_whole(VERSION_1).log.trimmed_ends, TrimmedEnds { scheduled: oldest, requested: oldest });
 }
 
 #[test]
@@ -47,12 +80,23 @@ const WITH_CAUSES: &str = concat!(
 );
 
 #[test]
-fn causes_and_notifications_are_read_and_written_without_loss() {
-    assert_eq!(encode_history(decode_history(WITH_CAUSES, &"u".into()).get(), &"u".into()), WITH_CAUSES);
+fn an_alarm_and_a_notification_without_receivers_are_for_all_that_subscribe_to_their_kind() {
+    let mut reports = decode_whole(WITH_CAUSES).reports.clone();
+    let recipient =
+        |name: &str, kind| Recipient { changes: Kinds::default().with(kind), ..Recipient::of_nothing(name.into()) };
+    let route = vec![recipient("a", NotificationKind::Stuck), recipient("b", NotificationKind::Failed)];
+    reports.address(&NotificationRoute(route), time("11:00:00"));
+    let problem = reports.incident.unwrap().problem.unwrap();
+    assert_eq!(
+        (problem.health, problem.since, problem.notified),
+        (Health::Blocked, time("10:00:00"), vec!["a".into()])
+    );
+    assert_eq!((&reports.unsent[0].to, reports.unsent[0].time), (&Some(vec!["b".into()]), time("11:00:00")));
+    assert_eq!(reports.unaddressed, Unaddressed::NONE);
 }
 
 #[test]
-fn an_incident_is_read_and_written_without_loss_beside_the_fields_of_release_0_3() {
+fn an_incident_is_read_whole() {
     let text = concat!(
         r#"{"v":1,"uid":"u","wrongZone":7,"suspended":"2026-03-01T06:00:00Z","resumed":"2026-03-01T07:00:00Z","#,
         r#""problem":{"health":"Failing","since":"2026-03-01T08:00:09Z","at":"2026-03-01T09:00:00Z","request":"r","#,
@@ -62,7 +106,7 @@ fn an_incident_is_read_and_written_without_loss_beside_the_fields_of_release_0_3
         r#""unsent":[["missed","2026-03-01T08:00:00Z",0],["failed","2026-03-01T09:00:00Z",0,"r"]],"#,
         r#""deliveries":[[3600],[9,["team"]]],"runs":[]}"#,
     );
-    assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
+    assert_eq!(decode_whole(text).reports.unaddressed, Unaddressed::NONE);
 }
 
 #[test]
@@ -90,7 +134,7 @@ fn distinct_long_causes_and_ten_unsent_notifications_fit_into_two_kibibytes() {
 }
 
 #[test]
-fn a_skip_for_a_pool_or_an_upstream_has_a_reason_that_older_releases_know() {
+fn a_skip_for_a_pool_or_an_upstream_has_a_general_reason_too() {
     let text = concat!(
         r#"{"v":1,"uid":"u","queued":"2026-03-01T14:00:07Z","lastSuccess":"2026-03-01T01:00:00Z","runs":["#,
         r#"{"at":"2026-03-01T11:00:00Z","result":"skipped","reason":"Superseded","job":"b-1","waited":"Pool"},"#,
@@ -175,14 +219,11 @@ fn a_manual_run_that_an_unconfirmed_write_has_dropped_is_not_added_again() {
 }
 
 #[test]
-fn the_incident_days_and_output_of_0_4_are_read_and_written_without_loss() {
-    for name in ["observed", "adopted", "days"] {
-        let path = format!("{}/tests/fixtures/histories/0.4.0-{name}.json", env!("CARGO_MANIFEST_DIR"));
-        let text = std::fs::read_to_string(path).unwrap();
-        let header: Header = serde_json::from_str(&text).unwrap();
-        let uid = header.uid.unwrap().as_str().into();
-        let StoredHistory::Valid(history) = decode_history(&text, &uid) else { panic!("{name} is not valid") };
-        assert_eq!(encode_history(&history, &uid), text.trim_end());
+fn the_histories_of_releases_0_3_and_0_4_are_read_whole() {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/histories");
+    for name in ["0.3.0-failed", "0.3.0-unsent", "0.3.0-stuck", "0.4.0-observed", "0.4.0-adopted", "0.4.0-days"] {
+        let history = decode_whole(&std::fs::read_to_string(format!("{folder}/{name}.json")).unwrap());
+        assert_eq!(history.reports.unaddressed.problem, name.starts_with("0.3.0"), "{name}");
     }
 }
 
@@ -201,14 +242,14 @@ fn the_fields_of_0_5_are_read_and_written_without_loss() {
 }
 
 #[test]
-fn the_fields_of_0_6_are_read_and_written_without_loss() {
+fn the_fields_of_0_6_are_read_whole() {
     let text = concat!(
         r#"{"v":1,"uid":"u","readsLogs":true,"problem":{"health":"Failing","since":"2026-03-01T08:00:09Z","#,
         r#""at":"2026-03-01T08:00:00Z","kinds":["failed"],"notified":["team","shop"],"withoutOutput":["shop"]},"#,
         r#""alarm":["failed","2026-03-01T08:00:00Z",0],"unsent":[["failed","2026-03-01T08:00:00Z",0]],"#,
         r#""deliveries":[[30,["team"]]],"unsentDetails":[{"followUp":true}],"runs":[]}"#,
     );
-    assert_eq!(encode_history(decode_history(text, &"u".into()).get(), &"u".into()), text);
+    assert!(decode_whole(text).reports.unsent[0].is_follow_up);
 }
 
 #[test]
@@ -233,7 +274,7 @@ fn a_manual_run_is_new_until_its_own_entry_is_dropped() {
 }
 
 #[test]
-fn the_cronjobs_that_releases_have_written_are_read_and_written_without_loss() {
+fn the_cronjobs_that_releases_have_written_are_read_whole() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/histories");
     let read = |release| std::fs::read_to_string(format!("{folder}/{release}-cronjobs.jsonl")).unwrap();
     let objects = read("0.6.0") + &read("0.7.0");
@@ -242,12 +283,12 @@ fn the_cronjobs_that_releases_have_written_are_read_and_written_without_loss() {
         let cronjob = crate::api::decode_cronjob_object(text).unwrap();
         let object: serde_json::Value = text.parse().unwrap();
         let stored = &object["metadata"]["annotations"][crate::model::HISTORY_ANNOTATION];
-        assert_eq!(encode_history(cronjob.history.get(), &cronjob.uid), *stored);
+        assert_eq!(*cronjob.history.get(), *decode_whole(stored.as_str().unwrap()));
     }
 }
 
 #[test]
-fn the_histories_of_releases_0_8_and_0_9_are_read_and_written_without_loss() {
+fn the_histories_of_releases_0_8_and_0_9_are_read_whole() {
     #[derive(serde::Deserialize)]
     struct Line {
         history: Box<serde_json::value::RawValue>,
@@ -258,8 +299,6 @@ fn the_histories_of_releases_0_8_and_0_9_are_read_and_written_without_loss() {
     assert_eq!(lines.lines().count(), 5 + 5 + 5 + 6 + 5 + 9);
     for line in lines.lines() {
         let Line { history } = serde_json::from_str(line).unwrap();
-        let fields: serde_json::Value = history.get().parse().unwrap();
-        let uid = fields["uid"].as_str().unwrap().into();
-        assert_eq!(encode_history(decode_history(history.get(), &uid).get(), &uid), history.get());
+        assert_eq!(decode_whole(history.get()).reports.unaddressed, Unaddressed::NONE);
     }
 }

@@ -17,8 +17,8 @@ use crate::controllers::CronJobScope;
 use crate::controllers::late_runs::{LATE_AFTER, LateRun};
 use crate::controllers::term::TermReconciler;
 use crate::engine::{Next, Reconciler, Retry, StepContext, Supervisor, Wake, stable_hash};
-use crate::model::{Flavor, InvalidReason, Job, NewJob, ObjectKey, Role, WallTime};
-use crate::monitor::{AlertHold, Monitor, MonitorSummary};
+use crate::model::{Flavor, InvalidReason, Job, NewJob, ObjectKey, Role, Unaddressed, WallTime};
+use crate::monitor::{AlertHold, Monitor, MonitorSummary, Sources};
 use crate::plan::{CronJobObject, PendingRuns, Plan};
 use crate::reconcile::{
     self, Context, CronJobValidity, Edit, JobCache, Memory, Outcome, Protection, Reconcile, ReconcileProgress,
@@ -84,7 +84,9 @@ impl CronJobs {
         let may_be_released = creates && self.shared.role(cronjob) != Role::Runs;
         let now_if_backlogged = backlog_since.map(|_| self.shared.clock.wall());
         let job_scope = self.shared.job_scope.as_ref();
+        let is_unaddressed = cronjob.history.get().reports.unaddressed != Unaddressed::NONE;
         Context {
+            route: is_unaddressed.then(|| Box::new(self.shared.route(cronjob))),
             edit,
             calendar,
             coordinator: TableCoordinator::begin(&self.shared, cronjob),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{IncidentChange, REMINDER_AFTER, subscribers};
+use super::{IncidentChange, REMINDER_AFTER};
 use crate::health::Incompleteness;
 use crate::model::{
     Health, History, Incident, IncidentCondition, Incomplete, JobResult, NotificationKind, NotificationRoute, RunKey,
@@ -65,7 +65,7 @@ impl IncidentChange {
         stored.since = stored.since.min(self.now);
         stored.posted_at = stored.posted_at.min(Some(self.now));
         if let Some(problem) = former_problem {
-            stored.add_notified(problem.notified.as_deref().unwrap_or_default());
+            stored.add_notified(&problem.notified);
             if problem.health == Health::Failing {
                 stored.reported = Some(current.last_loss.clone());
             }
@@ -77,7 +77,7 @@ impl IncidentChange {
         if current.last_loss.request.is_none()
             && let Some(problem) = incident.problem.as_ref().filter(|problem| problem.is_open(self.now))
         {
-            stored.add_notified(problem.notified.as_deref().unwrap_or_default());
+            stored.add_notified(&problem.notified);
             stored.reported = Some(current.last_loss.clone());
             return;
         }
@@ -86,7 +86,7 @@ impl IncidentChange {
         let chats = route.0.iter().filter(|recipient| recipient.is_chat_for(current.kind));
         let to = chats.map(|recipient| recipient.name.clone()).filter(|name| is_due || !stored.notified.contains(name));
         self.send(self.announcement(current.kind, current.reason.run.clone()), current.kind, to.collect(), route);
-        stored.add_notified(&subscribers(current.kind, route));
+        stored.add_notified(&route.subscribers(current.kind));
         if is_due {
             (stored.reported, stored.posted_at) = (Some(current.last_loss.clone()), Some(self.now));
             stored.backfills.extend(current.last_loss.request.clone().filter(|id| !stored.backfills.contains(id)));

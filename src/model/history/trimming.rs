@@ -2,7 +2,7 @@
 //! recognize them and does not record them again.
 
 use super::History;
-use crate::model::{Days, FinishedRun, RunRecord, WallTime};
+use crate::model::{FinishedRun, RunRecord, WallTime};
 
 /// The latest end times among the dropped entries. Scheduled and requested runs are each recorded in the order in which
 /// they end. They need separate times because, after an outage, the scheduled runs can be recorded and dropped before
@@ -38,7 +38,6 @@ impl History {
     /// Drops the oldest entries beyond `kept`.
     pub(crate) fn trim(&mut self, kept: usize) {
         let succeeded = self.succeeded_through();
-        self.log.trimmed_ends = self.known_trimmed_ends();
         for record in self.log.runs.drain(..self.log.runs.len().saturating_sub(kept)) {
             self.log.trimmed_through = self.log.trimmed_through.max(record.last());
             self.log.trimmed_ends.add(&record);
@@ -59,7 +58,7 @@ impl History {
 
     /// Returns false if `run` may have had an entry that was dropped.
     pub(crate) fn was_never_trimmed(&self, run: &FinishedRun) -> bool {
-        let ends = self.known_trimmed_ends();
+        let ends = self.log.trimmed_ends;
         match run.request {
             Some(_) => Some(end_of(run)) > ends.requested,
             None => Some(run.at) > self.log.trimmed_through || Some(end_of(run)) > ends.scheduled,
@@ -68,22 +67,7 @@ impl History {
 
     /// Whether `time` is later than the end of every entry that was dropped.
     pub(crate) fn is_after_trimmed_ends(&self, time: WallTime) -> bool {
-        let ends = self.known_trimmed_ends();
+        let ends = self.log.trimmed_ends;
         Some(time) > ends.scheduled.max(ends.requested)
-    }
-
-    /// Returns `trimmed_ends`, or an estimate for a history of release 0.4.0 or earlier, which lacks that field. The
-    /// entries that such a release dropped had ended before the oldest remaining one.
-    fn known_trimmed_ends(&self) -> TrimmedEnds {
-        let was_trimmed = self.log.trimmed_through.is_some() || self.log.days != Days::NONE;
-        if self.log.trimmed_ends != TrimmedEnds::NONE || !was_trimmed {
-            return self.log.trimmed_ends;
-        }
-        // A skip can be recorded long after its time, as at the end of a suspension.
-        let oldest = match self.finished().next() {
-            Some(run) => Some(end_of(run)),
-            None => self.skipped().map(|runs| runs.last).max(),
-        };
-        TrimmedEnds { scheduled: oldest.max(self.log.trimmed_through), requested: oldest }
     }
 }

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use chrono::SubsecRound;
+
 use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outputs::Outputs;
 use super::persist::on_history_contested;
 use super::phase::NewBase;
-use crate::model::Role;
+use crate::model::{Role, Unaddressed};
 use crate::plan::{CronJobObject, Plan};
 use crate::reconcile::memory::Memory;
 
@@ -64,6 +66,11 @@ fn load_drafts(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outpu
     let (runs, schedule) = (&mut drafts.memory.runs, &mut drafts.memory.schedule);
     if inputs.reads_history && runs.journal.load(&base.history) {
         schedule.restore(base, runs.journal.history().scheduling.cutoff, *local);
+    }
+    if let Some(route) = &inputs.route
+        && runs.journal.history().reports.unaddressed != Unaddressed::NONE
+    {
+        runs.journal.edit_lazily().reports.address(route, now.trunc_subsecs(0));
     }
     runs.forget_future(*now, base.status.last_schedule_time);
     if schedule.is_new() && !Arc::ptr_eq(cached, base) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::backlog::shifted;
 use super::{Attendance, Settings, TOLERATED_DELAY};
-use crate::model::{CronJobSelector, Job, ObjectKey, ObjectReference, Role, Uid, WallTime};
+use crate::model::{CronJobSelector, Job, NotificationRoute, ObjectKey, ObjectReference, Role, Uid, WallTime};
 use crate::plan::{Calendar, CronJobObject, Mistake, Plan, RunId, RunRequest, stable_hash};
 use crate::reconcile::cache::JobCache;
 use crate::reconcile::edits::Edit;
@@ -50,6 +50,7 @@ pub(super) struct Inputs<'a> {
     pub(super) backlog_since: Option<WallTime>,
     pub(super) first_pods_requested_at: Box<[(Uid, WallTime)]>,
     pub(super) left_behind: Option<Arc<Job>>,
+    pub(super) route: Option<Box<NotificationRoute>>,
 }
 
 impl<'a> Inputs<'a> {
@@ -77,6 +78,7 @@ impl<'a> Inputs<'a> {
             backlog_since,
             first_pods_requested_at,
             left_behind,
+            route,
         } = context;
         Self {
             profile: profile(settings.flavor),
@@ -101,6 +103,7 @@ impl<'a> Inputs<'a> {
             backlog_since,
             first_pods_requested_at,
             left_behind,
+            route,
         }
     }
 

@@ -50,7 +50,7 @@ pub(super) fn check_attendance(inputs: &Inputs<'_>, memory: &mut Memory) {
     }
 }
 
-/// Releases up to 0.5.0 do not answer, so a run that has started counts too. A time in the future shows nothing.
+/// A controller with `--run-history=false` does not answer, so a run that has started counts too. A time in the future shows nothing.
 fn has_been_run_after(inputs: &Inputs<'_>, journal: &Journal, since: WallTime) -> bool {
     let mut signs = journal.history().scheduling.adopted.into_iter().chain(inputs.base.status.last_schedule_time);
     signs.any(|time| since + CLOCK_SKEW <= time && time <= inputs.now + CLOCK_SKEW * 2)

@@ -85,7 +85,7 @@ async fn failures_and_the_recovery_are_sent_for_adopted_and_observed_cronjobs() 
         let resolved = receivers.bodies("alerts").pop().unwrap();
         assert!(resolved[0]["endsAt"].as_str().unwrap() < today("08:03:30").as_str(), "{resolved}");
         let history = api.history(&world);
-        assert_eq!((&history["unsent"], &history["alarm"]), (&Value::Null, &Value::Null));
+        assert_eq!(history["unsent"], Value::Null);
         world.end().await;
     }
 }

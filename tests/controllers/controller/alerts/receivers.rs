@@ -83,9 +83,13 @@ async fn an_upgrade_from_0_3_neither_repeats_nor_loses_an_alarm() {
         assert_eq!(scene.alerts(), ["CronJobUnhealthy"]);
         assert_eq!([scene.chat().len(), scene.events().len(), scene.pings().len()], [sent; 3], "{text}");
         let new = BATCH.history(&scene.world);
-        for field in ["runs", "causes", "lastFailure", "failures", "observed", "alarm", "stuck"] {
+        for field in ["runs", "causes", "lastFailure", "failures", "observed", "stuck"] {
             assert_eq!(new[field], old[field], "{field}");
         }
+        assert!(
+            new["alarm"].is_null() && new["problem"]["notified"].as_array().unwrap().contains(&json!("slack")),
+            "{new}"
+        );
 
         if text == stuck {
             scene.world.finish("default", &crate::controller::world::run_of("c", &today("08:00:00")), "Complete").await;
