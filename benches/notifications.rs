@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use cronjob_controller::clock::Clock;
-use cronjob_controller::controllers::{Manager, Options, Registration, RunOptions};
+use cronjob_controller::controllers::{Manager, Options, Registration};
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::find;
 use cronjob_controller::sandbox::runner::RunnerOptions;
@@ -50,16 +50,16 @@ async fn measure(receiver: Receiver) -> anyhow::Result<Duration> {
             .request_text(request.header("content-type", "application/json").body(serde_json::to_vec(&cronjob)?)?)
             .await?;
     }
-    let mut run_options = RunOptions::default();
+    let mut options = Options::default();
     if receiver != Receiver::None {
         let config =
             json!({"receivers": [{"name": "team", "type": "cloudevents", "urlFile": "unused", "default": true}]});
         let status = if receiver == Receiver::Hanging { None } else { Some(200) };
         let transport = status_transport(move |_request| status);
-        run_options.notifier = Notifier::with_transport(&serde_json::from_value(config)?, clock.clone(), 1, transport);
+        options.notifier = Notifier::with_transport(&serde_json::from_value(config)?, clock.clone(), 1, transport);
     }
     let setup = default_setup(client, clock.clone(), 1);
-    let manager = Manager::with_run_options(setup, Options::default(), run_options, &Registration::by_default());
+    let manager = Manager::new(setup, options, &Registration::by_default());
     tokio::spawn(manager.run(stop.clone()));
     let (server, cancel) = (sandbox.clone(), stop.clone());
     let runner = RunnerOptions { duration: Duration::from_secs(20), failure_percent: 100, ..RunnerOptions::default() };

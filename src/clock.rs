@@ -41,6 +41,7 @@ enum Kind {
     /// The machine's own wall clock.
     System,
     /// Wall time derived from monotonic time: `start_wall + speed * elapsed + offset`.
+    #[cfg_attr(not(feature = "sandbox"), expect(dead_code, reason = "only the sandbox and tests derive a clock"))]
     Derived {
         speed: u32,
         /// The sum of all jumps that [`Clock::step`] has made.
@@ -56,15 +57,20 @@ impl Clock {
 
     /// A clock whose wall time starts at the current time and runs `speed` times as fast as monotonic time. A speed of
     /// 0 counts as 1.
+    #[cfg(feature = "sandbox")]
+    #[doc(hidden)]
     pub fn scaled(speed: u32) -> Self {
         Self::derived(system_wall(), speed)
     }
 
     /// A clock for tests and simulations, whose wall time starts at `start` and follows tokio's monotonic time.
+    #[cfg(feature = "sandbox")]
+    #[doc(hidden)]
     pub fn starting_at(start: WallTime) -> Self {
         Self::derived(start, 1)
     }
 
+    #[cfg(feature = "sandbox")]
     fn derived(start: WallTime, speed: u32) -> Self {
         Self::new(Kind::Derived { speed: speed.max(1), offset: Latest::new(TimeDelta::zero()) }, start)
     }
@@ -121,6 +127,8 @@ impl Clock {
     }
 
     /// Makes the wall clock jump by `by`, as an operator or NTP would. It has no effect on [`Clock::system`].
+    #[cfg(feature = "sandbox")]
+    #[doc(hidden)]
     pub fn step(&self, by: TimeDelta) {
         if let Kind::Derived { offset, .. } = &self.source.kind {
             offset.update(|offset| *offset = offset.checked_add(&by).unwrap_or(*offset));

@@ -5,14 +5,14 @@ use std::io::{self, Read};
 use std::path::Path;
 
 /// The size limit for a file. It is far more than any configuration or certificate chain needs.
-pub const MOST_BYTES: u64 = 1024 * 1024;
+pub(crate) const MOST_BYTES: u64 = 1024 * 1024;
 
 /// Reads a regular file. Symbolic links are followed.
 ///
 /// # Errors
 /// The file cannot be read, is not a regular file (but a pipe, a device or a directory), or is larger than
 /// [`MOST_BYTES`].
-pub fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
+pub(crate) fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
     let mut options = OpenOptions::new();
     // Without `O_NONBLOCK`, opening a pipe blocks until it has a writer. The flag has no effect on regular files.
     #[cfg(unix)]

@@ -102,6 +102,7 @@ pub struct Follower<T> {
 
 impl<T> Follower<T> {
     /// Marks all changes so far as seen.
+    #[cfg(feature = "sandbox")]
     pub fn mark_seen(&mut self) {
         self.seen = self.latest.with(|state| state.version);
     }

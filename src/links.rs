@@ -38,7 +38,6 @@ const ENCODED_IN_TEMPLATE: &AsciiSet = &CONTROLS
 /// A link that is shown with each run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct LinkConfig {
     /// What the link is called, such as `logs` or `runbook`.
     pub name: String,
@@ -48,7 +47,6 @@ pub struct LinkConfig {
 
 /// What is wrong with a link.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum LinkProblem {
     #[error("must have at most {MAX_LINKS} entries")]

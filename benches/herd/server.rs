@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use cronjob_controller::cluster::{Clients, Timing, clients, load_config};
+use cronjob_controller::cluster::Clients;
 use kube::Client;
 use serde_json::json;
 use tempfile::TempDir;
@@ -92,7 +92,7 @@ impl Server {
 
     /// Clients with the production transport, of an administrator: each call makes new connections.
     pub(crate) async fn admin_clients(&self) -> anyhow::Result<Clients> {
-        Ok(clients(load_config(Some(&self.admin)).await?, Timing::default())?)
+        Ok(crate::support::connect::clients_of(&self.admin).await?)
     }
 
     /// Its processes.

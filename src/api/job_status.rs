@@ -10,7 +10,7 @@ use crate::model::{BatchJobStatus, ConditionStatus, JobCondition, Uid, Uncounted
 /// The patch includes the resource version, so the API server responds with 409 Conflict if the Job has changed since.
 /// It has only the fields that differ. A field that `after` lacks is set to `null`, which removes it. An empty list in
 /// `uncountedTerminatedPods` is removed too, but that object itself stays.
-pub fn job_status_patch(before: &BatchJobStatus, after: &BatchJobStatus, resource_version: &str) -> Vec<u8> {
+pub(crate) fn job_status_patch(before: &BatchJobStatus, after: &BatchJobStatus, resource_version: &str) -> Vec<u8> {
     let mut status = Map::new();
     let mut put = |field: &str, changed: bool, value: Value| {
         if changed {

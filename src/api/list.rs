@@ -45,9 +45,24 @@ impl<'a> Page<'a> {
 ///
 /// # Errors
 /// The text is not a list, or the list has no resource version.
-pub fn decode_list_version(text: &str) -> Result<Box<str>, DecodeError> {
+pub(crate) fn decode_list_version(text: &str) -> Result<Box<str>, DecodeError> {
     match Page::decode("List", text)?.version() {
         "" => Err(field_error("List", &ObjectKey::new("?", "?"), "metadata.resourceVersion", "missing")),
         version => Ok(version.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_has_a_resource_version_items_and_an_optional_continue_token() {
+        for (field, next) in [(r#","continue":"more""#, Some("more")), (r#","continue":"""#, None), ("", None)] {
+            let text = format!(r#"{{"metadata":{{"resourceVersion":"9"{field}}},"items":[{{}},{{}}]}}"#);
+            let page = Page::decode("PodList", &text).unwrap();
+            assert_eq!((page.version(), page.next().as_deref(), page.items().count()), ("9", next, 2));
+        }
+        assert_eq!(Page::decode("PodList", r#"{"items":null}"#).unwrap().items().count(), 0);
     }
 }

@@ -4,14 +4,13 @@
 //! converts it to a [`Pod`], and `crate::diagnosis` reads it directly to find out why a Pod failed.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 
+use super::Meta;
 use super::decode::{DecodeError, decode, decode_field, or_default};
 use super::job_policy::condition_status;
-use super::{Meta, Page};
 use crate::model::{
     self, COMPLETION_INDEX, ClusterText, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, Pod, PodCondition, PodPhase,
     TRACKING_FINALIZER, Termination, WallTime,
@@ -21,29 +20,8 @@ use crate::model::{
 ///
 /// # Errors
 /// The text is not JSON, or a field that is read has the wrong type.
-pub fn decode_pod(text: &str) -> Result<Pod, DecodeError> {
+pub(crate) fn decode_pod(text: &str) -> Result<Pod, DecodeError> {
     WirePod::decode(text)?.into_model()
-}
-
-/// A page of a list of Pods.
-#[derive(Debug)]
-pub struct PodPage {
-    /// The resource version of the whole list.
-    pub resource_version: Box<str>,
-    /// The token of the next page (`continue`), if there is one.
-    pub next: Option<Box<str>>,
-    /// The Pods, in the order in which the API server returned them.
-    pub pods: Vec<Arc<Pod>>,
-}
-
-/// Decodes one page of a PodList.
-///
-/// # Errors
-/// The text is not a list, or one of its Pods cannot be decoded.
-pub fn decode_pod_list(text: &str) -> Result<PodPage, DecodeError> {
-    let page = Page::decode("PodList", text)?;
-    let pods = page.items().map(|raw| decode_pod(raw.get()).map(Arc::new)).collect::<Result<_, _>>()?;
-    Ok(PodPage { resource_version: page.version().into(), next: page.next().map(Into::into), pods })
 }
 
 #[derive(Default, Deserialize)]
@@ -298,18 +276,5 @@ mod tests {
         assert!(!pod.tracked && !pod.scheduled && pod.phase == PodPhase::Pending);
         let error = decode_pod(r#"{"metadata":{"name":"n","namespace":"s"},"status":{"phase":3}}"#).unwrap_err().told();
         assert!(error.starts_with("Pod s/n: field status.phase: invalid type"), "{error}");
-    }
-
-    #[test]
-    fn a_list_has_a_resource_version_pods_and_an_optional_continue_token() {
-        let list = |next: &str| {
-            let pods = r#"[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]"#;
-            decode_pod_list(&format!(r#"{{"metadata":{{"resourceVersion":"9"{next}}},"items":{pods}}}"#)).unwrap()
-        };
-        let page = list(r#","continue":"more""#);
-        assert_eq!((&*page.resource_version, page.next.as_deref(), page.pods.len()), ("9", Some("more"), 2));
-        assert_eq!(&*page.pods[1].key.name, "b");
-        assert_eq!((list("").next, list(r#","continue":"""#).next), (None, None));
-        assert_eq!(decode_pod_list(r#"{"items":null}"#).unwrap().pods.len(), 0);
     }
 }

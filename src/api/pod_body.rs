@@ -152,7 +152,7 @@ fn controller_reference(owner: &OwnerReference) -> Value {
 ///
 /// The API server responds with 422 if the Pod's uid is not `uid`. If `version` is given, it responds with 409 if the
 /// Pod has another resource version.
-pub fn untrack_patch(uid: &str, version: Option<&str>) -> Vec<u8> {
+pub(crate) fn untrack_patch(uid: &str, version: Option<&str>) -> Vec<u8> {
     let mut metadata = json!({"uid": uid, "$deleteFromPrimitiveList/finalizers": [TRACKING_FINALIZER]});
     if let Some(version) = version {
         metadata["resourceVersion"] = version.into();
@@ -162,7 +162,7 @@ pub fn untrack_patch(uid: &str, version: Option<&str>) -> Vec<u8> {
 
 /// Builds the strategic merge patch that makes `owner` the controller of a Pod and adds the tracking finalizer. The API
 /// server rejects it if the Pod's uid is not `uid`.
-pub fn adopt_patch(owner: &OwnerReference, uid: &str) -> Vec<u8> {
+pub(crate) fn adopt_patch(owner: &OwnerReference, uid: &str) -> Vec<u8> {
     let owners = [controller_reference(owner)];
     let metadata = json!({"uid": uid, "ownerReferences": owners, "finalizers": [TRACKING_FINALIZER]});
     json!({ "metadata": metadata }).to_string().into_bytes()
@@ -170,7 +170,7 @@ pub fn adopt_patch(owner: &OwnerReference, uid: &str) -> Vec<u8> {
 
 /// Builds the strategic merge patch that removes the owner reference with `owner_uid` and the tracking finalizer from
 /// the Pod with `uid`.
-pub fn release_patch(owner_uid: &str, uid: &str) -> Vec<u8> {
+pub(crate) fn release_patch(owner_uid: &str, uid: &str) -> Vec<u8> {
     json!({"metadata": {
         "uid": uid,
         "ownerReferences": [{"$patch": "delete", "uid": owner_uid}],

@@ -1,8 +1,7 @@
 //! The constants and request paths of the two CronJob APIs, `batch/v1` and Volcano's, and the paths of the other kinds
 //! that the controllers use. A [`Flavor`] selects one of the two APIs.
 
-use super::selector::query_text;
-use crate::model::{Flavor, LabelSelector};
+use crate::model::Flavor;
 use crate::util::percent;
 
 /// The constants of one CronJob API. The Jobs that its CronJobs create have the same group and version.
@@ -71,11 +70,6 @@ impl Wire {
         self.object("cronjobs", namespace, name) + "/status"
     }
 
-    /// Path of the status subresource of one Job (PATCH, `application/merge-patch+json`).
-    pub fn job_status_path(&self, namespace: &str, name: &str) -> String {
-        self.object("jobs", namespace, name) + "/status"
-    }
-
     /// Path of one Job (GET, DELETE).
     pub fn job_path(&self, namespace: &str, name: &str) -> String {
         self.object("jobs", namespace, name)
@@ -90,9 +84,6 @@ impl Wire {
     }
 }
 
-/// Path of all Pods, in every namespace (list, watch).
-pub const ALL_PODS_PATH: &str = "/api/v1/pods";
-
 /// Path of the Pods of a namespace (list, POST).
 pub fn pods_path(namespace: &str) -> String {
     ResourceKind::Pods.collection(Some(namespace))
@@ -101,12 +92,6 @@ pub fn pods_path(namespace: &str) -> String {
 /// Path of one Pod (PATCH, DELETE).
 pub fn pod_path(namespace: &str, name: &str) -> String {
     format!("{}/{}", pods_path(namespace), percent::encode(name))
-}
-
-/// Path and query for one page of the Pods in `namespace` that match `selector`. It has no `resourceVersion`, so the
-/// list is a consistent read. `next` is the `continue` token of the previous page, or `None` for the first page.
-pub fn pods_query(namespace: &str, selector: &LabelSelector, next: Option<&str>) -> String {
-    ResourceKind::Pods.page(Some(namespace), &query_text(selector), next)
 }
 
 /// A kind of object that the controllers read or write.
@@ -207,7 +192,7 @@ mod tests {
 
     #[test]
     fn pods_are_listed_in_pages() {
-        let page = |next| pods_query("prod", &LabelSelector::default(), next);
+        let page = |next| ResourceKind::Pods.page(Some("prod"), "", next);
         assert_eq!(page(None), "/api/v1/namespaces/prod/pods?limit=500&labelSelector=");
         assert_eq!(page(Some("a=")), format!("{}&continue=a%3D", page(None)));
     }

@@ -210,17 +210,11 @@ impl<T: Cached> Cache<T> {
         let sink = move |change: Change<T>| {
             subscribers.iter().for_each(|call| project(&change, |entry| Some(entry)).into_iter().for_each(call));
         };
-        let mut reflector = Reflector::with_text_decoder(
-            source.client.clone(),
-            source.clock.clone(),
-            options,
-            watch.decode,
-            sink,
-            &source.metrics,
-        )
-        .on_connection(source.connection.clone())
-        .filling(self.0.store.clone())
-        .reporting(status.health.clone(), names.map(|name| source.metrics.for_resource(&name)));
+        let mut reflector =
+            Reflector::new(source.client.clone(), source.clock.clone(), options, watch.decode, sink, &source.metrics)
+                .on_connection(source.connection.clone())
+                .filling(self.0.store.clone())
+                .reporting(status.health.clone(), names.map(|name| source.metrics.for_resource(&name)));
         reflector.variant = watch.variant;
         let (source, status, demanded, stop) = (source.clone(), status.clone(), demanded.clone(), stop.clone());
         self.0.waits_for.lock().clone_from(&watch.after);

@@ -8,13 +8,13 @@ use clap_complete::Shell;
 /// Arguments of `completions`.
 #[derive(Debug, Args)]
 #[command(after_help = "Example, for this session of bash:\n  source <(cronjob-controller completions bash)")]
-pub struct CompletionsArgs {
+pub(super) struct CompletionsArgs {
     /// Shell to generate completions for.
-    pub shell: Shell,
+    pub(super) shell: Shell,
 }
 
 /// Writes the script to standard output.
-pub fn execute(args: &CompletionsArgs) -> ExitCode {
+pub(super) fn execute(args: &CompletionsArgs) -> ExitCode {
     write(args.shell, super::command())
 }
 

@@ -17,7 +17,7 @@ use crate::workqueue::RateLimiterConfig;
 /// Flags of the controllers.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Controllers")]
-pub struct ControllerArgs {
+pub(super) struct ControllerArgs {
     /// Controllers to run: "*" enables the default ones, "NAME" enables one, "-NAME" disables one.
     ///
     /// On by default: kubernetes-cronjob (batch/v1) and volcano-cronjob (batch.volcano.sh/v1alpha1); cronjob-controller
@@ -25,13 +25,13 @@ pub struct ControllerArgs {
     /// finished Jobs). The first entry for a controller wins. Without "*" only the named controllers run, so use
     /// "*,-NAME" to disable one.
     #[arg(long, value_name = "LIST", default_value = "*", allow_hyphen_values = true)]
-    pub controllers: ControllerList,
+    pub(super) controllers: ControllerList,
 
     /// Feature gates, as comma-separated NAME=true|false pairs.
     ///
     /// volcano-cronjob requires VolcanoJobSupport and CronVolcanoJobSupport. Both default to true.
     #[arg(long, value_name = "GATES", default_value = "")]
-    pub feature_gates: FeatureGates,
+    pub(super) feature_gates: FeatureGates,
 
     /// Number of CronJobs that each controller reconciles concurrently; 1 to 4096.
     ///
@@ -39,35 +39,35 @@ pub struct ControllerArgs {
     /// stops counting while the request for its Job is queued, unless it is time-sensitive, as when it runs every
     /// minute. Raising the value does not create Jobs faster. See docs/operate/bursts.md.
     #[arg(long, value_name = "N", default_value = "256", value_parser = parse_syncs, visible_alias = "worker-threads-for-cronjob")]
-    pub concurrent_cron_job_syncs: usize,
+    pub(super) concurrent_cron_job_syncs: usize,
 
     /// IANA time zone for CronJobs without spec.timeZone. Default: the TZ environment variable if it is an IANA name,
     /// otherwise UTC.
     #[arg(long, value_name = "ZONE", value_parser = parse_zone)]
-    pub default_time_zone: Option<Zone>,
+    pub(super) default_time_zone: Option<Zone>,
 
     /// spec.managedBy to set on the Jobs of batch/v1 CronJobs, unless the template sets it or the CronJob is left to
     /// the built-in Job controller. Default: unset, which selects that controller.
     #[arg(long, value_name = "NAME", value_parser = parse_manager)]
-    pub job_managed_by: Option<Arc<str>>,
+    pub(super) job_managed_by: Option<Arc<str>>,
 
     /// Which Jobs kubernetes-job manages.
     ///
     /// The flag without a value means "all", which requires the built-in Job controller to be off.
     #[arg(long, value_name = "WHICH", value_enum, num_args = 0..=1, require_equals = true, default_value = "marked", default_missing_value = "all")]
-    pub job_controller: Option<JobScope>,
+    pub(super) job_controller: Option<JobScope>,
 
     /// The spec.managedBy value that assigns a Job to kubernetes-job.
     #[arg(long, value_name = "NAME", default_value = MANAGED_BY_US, value_parser = parse_manager)]
-    pub job_controller_name: Arc<str>,
+    pub(super) job_controller_name: Arc<str>,
 
     /// Number of Jobs that kubernetes-job and kubernetes-ttl-after-finished each reconcile concurrently; 1 to 4096.
     #[arg(long, value_name = "N", default_value = "128", value_parser = parse_job_syncs)]
-    pub concurrent_job_syncs: usize,
+    pub(super) concurrent_job_syncs: usize,
 
     /// Backoff after a failed CronJob reconcile: up to 30 s with "default", up to 1000 s with "peers" (as upstream).
     #[arg(long, value_name = "LIMITER", value_enum, default_value_t = RateLimiterChoice::Default)]
-    pub queue_rate_limiter: RateLimiterChoice,
+    pub(super) queue_rate_limiter: RateLimiterChoice,
 }
 
 /// The upper bound of the `--concurrent-*-syncs` flags. Each sync is a worker, and no API server serves more requests
@@ -76,7 +76,7 @@ const MAX_SYNCS: usize = 4096;
 
 /// Value of `--queue-rate-limiter`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum RateLimiterChoice {
+pub(super) enum RateLimiterChoice {
     /// Per key: 5 ms, doubling to 30 s, with jitter.
     Default,
     /// As upstream: 5 ms per key, doubling to 1000 s, and 10 per second (burst 100) overall.
@@ -85,7 +85,7 @@ pub enum RateLimiterChoice {
 
 /// Value of `--job-controller`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum JobScope {
+pub(super) enum JobScope {
     /// Jobs whose spec.managedBy is --job-controller-name.
     Marked,
     /// Marked Jobs, and those that the built-in controller would manage.
@@ -139,7 +139,7 @@ impl ControllerArgs {
     /// warning in the log.
     ///
     /// The result may be empty, which is valid for a caller that runs more than the controllers, such as the sandbox.
-    pub fn selected(&self) -> Vec<&'static Registration> {
+    pub(super) fn selected(&self) -> Vec<&'static Registration> {
         let enabled = REGISTRY.iter().filter(|controller| self.controllers.enables(controller));
         let may_start = |controller: &&'static Registration| {
             let disabled = self.disabled_gate(controller);
@@ -158,7 +158,7 @@ impl ControllerArgs {
     }
 
     /// The options for the controllers. It also logs the time zone that applies to CronJobs without `spec.timeZone`.
-    pub fn options(&self, shutdown_budget: Duration) -> Options {
+    pub(super) fn options(&self, shutdown_budget: Duration) -> Options {
         let local_zone = self.local_zone(std::env::var("TZ").ok().as_deref());
         tracing::info!(zone = local_zone.name(), "default time zone for CronJobs without spec.timeZone");
         let options = Options {
@@ -255,7 +255,7 @@ impl ControllerArgs {
 
     /// The time zone of CronJobs without `spec.timeZone`: `--default-time-zone`, or else `tz` (the value of the
     /// variable `TZ`) if it is an IANA name, or else UTC.
-    pub fn local_zone(&self, tz: Option<&str>) -> Zone {
+    pub(super) fn local_zone(&self, tz: Option<&str>) -> Zone {
         let from_environment = || tz.filter(|name| !name.is_empty()).and_then(|name| parse_zone(name).ok());
         self.default_time_zone.or_else(from_environment).unwrap_or(Zone::UTC)
     }

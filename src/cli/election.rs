@@ -16,30 +16,30 @@ const DEFAULT_LEASE: &str = "cronjob-controller";
 /// Flags about the election of a leader.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Leader election")]
-pub struct ElectionArgs {
+pub(super) struct ElectionArgs {
     /// Run the controllers only while holding the leader Lease. Disable this only with a single replica.
     #[arg(long, value_name = "BOOL", default_value_t = true, default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
-    pub leader_elect: bool,
+    pub(super) leader_elect: bool,
 
     /// How long standby replicas wait after the last observed renewal before acquiring the Lease; whole seconds.
     #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = parse_duration)]
-    pub leader_elect_lease_duration: Duration,
+    pub(super) leader_elect_lease_duration: Duration,
 
     /// How long the leader retries a renewal before it stops leading; less than the lease duration.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
-    pub leader_elect_renew_deadline: Duration,
+    pub(super) leader_elect_renew_deadline: Duration,
 
     /// Interval between attempts to acquire or renew the Lease.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
-    pub leader_elect_retry_period: Duration,
+    pub(super) leader_elect_retry_period: Duration,
 
     /// Name of the Lease. With --namespaces, the default name gets a hash of the list as a suffix.
     #[arg(long, value_name = "NAME", default_value = DEFAULT_LEASE)]
-    pub leader_elect_resource_name: String,
+    pub(super) leader_elect_resource_name: String,
 
     /// Namespace of the Lease. Default: the namespace of the Pod or of the kubeconfig context.
     #[arg(long, value_name = "NAMESPACE")]
-    pub leader_elect_resource_namespace: Option<String>,
+    pub(super) leader_elect_resource_namespace: Option<String>,
 }
 
 impl ElectionArgs {
@@ -48,7 +48,7 @@ impl ElectionArgs {
     ///
     /// # Errors
     /// The durations are inconsistent, or a name is invalid.
-    pub fn election(&self, namespace: &str) -> anyhow::Result<Option<Election>> {
+    pub(super) fn election(&self, namespace: &str) -> anyhow::Result<Option<Election>> {
         if !self.leader_elect {
             return Ok(None);
         }

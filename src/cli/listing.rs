@@ -14,7 +14,6 @@ use crate::schedule::Zone;
 
 /// The output of `list -A -o json`, without the check of the controller's Lease. It is not part of the stable API.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Listing {
     /// The summary of each CronJob.
     pub items: Vec<Value>,

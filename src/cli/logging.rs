@@ -9,15 +9,15 @@ use crate::telemetry::{self, LogError, LogFormat};
 /// Flags of logging.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Logs")]
-pub struct LogArgs {
+pub(super) struct LogArgs {
     /// Log level (error, warn, info, debug, trace, off), or levels per module
     /// ("warn,cronjob_controller::cluster=debug").
     #[arg(long, value_name = "FILTER", default_value = "info", value_parser = parse_filter)]
-    pub log_level: String,
+    pub(super) log_level: String,
 
     /// Log format: text or json. Logs go to standard error.
     #[arg(long, value_name = "FORMAT", default_value = "text")]
-    pub logging_format: LogFormat,
+    pub(super) logging_format: LogFormat,
 }
 
 fn parse_filter(text: &str) -> Result<String, String> {
@@ -39,7 +39,7 @@ impl LogArgs {
     ///
     /// # Errors
     /// The filter is invalid, or logging is already set up.
-    pub fn init(&self, clock: &Clock) -> Result<(), LogError> {
+    pub(super) fn init(&self, clock: &Clock) -> Result<(), LogError> {
         telemetry::init_logs(&self.log_level, self.logging_format, clock.clone())?;
         telemetry::log_panics();
         Ok(())

@@ -1,7 +1,7 @@
 //! The command lines of `cronjob-controller` and of the kubectl plugin. This module parses arguments and prints
 //! results; other modules do the work.
 //!
-//! Begin with [`main`], which parses [`Args`] and dispatches to the [`Command`]. Each command or group of commands has
+//! Begin with [`main`], which parses the arguments and dispatches to the command. Each command or group of commands has
 //! its own submodule. `values`, `selection` and `connection` hold the flags and flag types that several commands share.
 //!
 //! The exit code is 0 on success, 1 on failure, and 2 if the input (a command line, file or expression) is invalid.
@@ -13,54 +13,54 @@ use std::sync::LazyLock;
 use clap::builder::Styles;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use self::config::{Environment, Loaded};
+use self::config::Environment;
 use self::cron::CronCommand;
-#[cfg(feature = "sandbox")]
-#[doc(hidden)]
-pub use self::listing::Listing;
 use self::migration::MigrationCommand;
 use self::notify::NotifyCommand;
 use self::terminal::print;
 use self::watchdog::WatchdogCommand;
+#[cfg(feature = "sandbox")]
+#[doc(hidden)]
+pub use self::{config::check as check_config, listing::Listing};
 use crate::schedule::TZDB_VERSION;
 
-pub mod completions;
-pub mod config;
+mod completions;
+mod config;
 mod connection;
-pub mod controller;
+mod controller;
 mod cron;
 mod dashboard;
-pub mod election;
+mod election;
 mod help;
 mod lint;
 #[cfg(feature = "sandbox")]
 mod listing;
-pub mod logging;
-pub mod manifests;
+mod logging;
 mod migration;
-pub mod next;
+mod next;
 mod notify;
 mod plugin;
 mod plugin_completion;
 mod process;
 mod program;
-pub mod run;
+mod run;
+mod run_args;
 mod run_flags;
 #[cfg(feature = "sandbox")]
 mod samples;
 #[cfg(feature = "sandbox")]
-pub mod sandbox;
+mod sandbox;
 #[cfg(feature = "sandbox")]
 mod sandbox_notifier;
 #[cfg(feature = "sandbox")]
 mod sandbox_objects;
-pub mod selection;
-pub mod serving;
-pub mod shadow;
+mod selection;
+mod serving;
+mod shadow;
 mod terminal;
 #[cfg(feature = "sandbox")]
 mod timeline;
-pub mod values;
+mod values;
 mod watchdog;
 
 /// The exit code for invalid input. It is the one that clap uses for usage errors.
@@ -93,17 +93,18 @@ Test a receiver of alerts about failed and missed runs (docs/guides/notification
     subcommand_required = true,
     arg_required_else_help = true
 )]
+#[doc(hidden)]
 pub struct Args {
     /// What to do.
     #[command(subcommand)]
-    pub command: Command,
+    command: Command,
 }
 
 /// The commands.
 #[derive(Debug, Subcommand)]
-pub enum Command {
+enum Command {
     /// Run the controllers against a cluster.
-    Run(Box<run::RunArgs>),
+    Run(Box<run_args::RunArgs>),
     /// Run an API server, the controllers and a simulated kubelet in one process, with an accelerated clock.
     #[cfg(feature = "sandbox")]
     Sandbox(Box<sandbox::SandboxArgs>),
@@ -113,49 +114,50 @@ pub enum Command {
     Config(config::ConfigArgs),
     /// Write a completion script for a shell to standard output.
     Completions(completions::CompletionsArgs),
+    #[command(flatten)]
+    Migration(Box<MigrationCommand>),
+    #[command(flatten)]
+    Notify(Box<NotifyCommand>),
+    #[command(flatten)]
+    Watchdog(Box<WatchdogCommand>),
+    #[command(flatten)]
+    Cron(Box<CronCommand>),
 }
 
-/// The whole command line: [`Args`] and the commands that are not variants of [`Command`].
 fn command() -> clap::Command {
-    let command = NotifyCommand::augment_subcommands(MigrationCommand::augment_subcommands(Args::command()));
-    program::in_examples(CronCommand::augment_subcommands(WatchdogCommand::augment_subcommands(command)))
+    program::in_examples(Args::command())
 }
 
 /// Parses the command line of this process, runs the command, and returns the exit code.
 pub fn main() -> ExitCode {
     let line: Vec<_> = std::env::args_os().collect();
-    let matches = match parse(command, &line) {
-        Ok(matches) => matches,
+    let command = match parse(command, &line).map(|matches| Args::from_arg_matches(&matches)) {
+        Ok(Ok(args)) => args.command,
+        Ok(Err(error)) => return failed(&error.into()),
         Err(code) => return code,
     };
-    if matches.subcommand_name().is_some_and(CronCommand::has_subcommand) {
-        return CronCommand::from_arg_matches(&matches).map_or_else(|error| failed(&error.into()), cron::execute);
-    }
-    if matches.subcommand_name().is_some_and(MigrationCommand::has_subcommand) {
-        return on_runtime(async { migration::execute(MigrationCommand::from_arg_matches(&matches)?).await });
-    }
-    if matches.subcommand_name().is_some_and(NotifyCommand::has_subcommand) {
-        return on_runtime(async { notify::execute(NotifyCommand::from_arg_matches(&matches)?).await });
-    }
-    if matches.subcommand_name().is_some_and(WatchdogCommand::has_subcommand) {
-        return on_runtime(async { watchdog::execute(WatchdogCommand::from_arg_matches(&matches)?).await });
-    }
-    let Loaded { args, run, flags, warnings, notifications } = match config::load(&line, &Environment::of_process()) {
-        Ok(loaded) => loaded,
-        Err(error) => return error.report(),
-    };
-    match args.command {
-        Command::Run(args) => on_runtime(run::execute(*args, run, flags, warnings, notifications)),
+    match command {
+        // Its flags are parsed again, with the values of the file and the environment as their defaults.
+        Command::Run(_) => match config::load(&line, &Environment::of_process()) {
+            Ok(loaded) => on_runtime(run::execute(loaded)),
+            Err(error) => error.report(),
+        },
         #[cfg(feature = "sandbox")]
-        Command::Sandbox(args) => on_runtime(sandbox::run(*args, sandbox::MoreFlags::of(&matches))),
+        Command::Sandbox(args) => match config::check_flags(args.controller.contradictions_in_sandbox()) {
+            Ok(()) => on_runtime(sandbox::execute(*args)),
+            Err(error) => error.report(),
+        },
         Command::Next(args) => next::execute(&args),
         Command::Config(args) => config::execute(&args),
         Command::Completions(args) => completions::execute(&args),
+        Command::Migration(command) => on_runtime(migration::execute(*command)),
+        Command::Notify(command) => on_runtime(notify::execute(*command)),
+        Command::Watchdog(command) => on_runtime(watchdog::execute(*command)),
+        Command::Cron(command) => cron::execute(*command),
     }
 }
 
 /// Like [`main`], for the binary `kubectl-cron`. Only that binary may call it.
-#[doc(hidden)]
 pub fn plugin_main() -> ExitCode {
     plugin::main()
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use chrono::TimeDelta;
-use clap::{Arg, ArgAction, ArgMatches, Args};
+use clap::Args;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -18,16 +18,15 @@ use super::connection::quoted_flag;
 use super::controller::ControllerArgs;
 use super::logging::LogArgs;
 use super::process::{random_seed, stop_on_signals};
-use super::program;
 use super::sandbox_notifier::{notifier, with_receivers_of};
 use super::sandbox_objects::create_all;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
-use super::{samples, terminal};
+use super::{program, samples, terminal};
 use crate::client::{Client, CommandScope, DryRun, Invocation, Progress, RequestIdentity};
 use crate::clock::Clock;
 use crate::cluster::{ApiClientOptions, Clients};
-use crate::controllers::{Manager, RunOptions, Setup};
+use crate::controllers::{Manager, Options, Setup};
 use crate::dashboard::{self, Dashboard};
 use crate::manifest::Manifests;
 use crate::mask::Mask;
@@ -55,9 +54,6 @@ const SHUTDOWN_BUDGET: Duration = Duration::from_secs(2);
     mut_arg("log_level", |arg| arg.env("RUST_LOG").default_value("warn")),
     // Only the presence of `--job-controller` matters here, so it must not have a default value.
     mut_arg("job_controller", |arg| arg.default_value(None::<&str>).hide_possible_values(true).help(JOB_CONTROLLER).long_help(None::<&str>)),
-    // These two are not fields, because a new field would break code that constructs this struct.
-    arg(Arg::new("recursive").short('R').long("recursive").action(ArgAction::SetTrue).help("Also read the subdirectories of a directory given with -f").help_heading(None::<&str>).display_order(0)),
-    arg(Arg::new("config").long("config").value_name("FILE").value_parser(clap::value_parser!(PathBuf)).conflicts_with("server_only").help("Configuration file whose receivers to use; messages are printed, not sent. Default: a cloudevents receiver for each name in the manifests").help_heading(None::<&str>)),
     after_help = "\
 Examples:
   The samples, an hour in half a minute; a daily CronJob runs every 12 minutes:
@@ -79,84 +75,70 @@ Annotations in jobTemplate.metadata control the simulated Jobs:
 
 No state is saved. Ctrl-C exits with code 0, or 1 if a manifest could not be read."
 )]
-pub struct SandboxArgs {
+pub(super) struct SandboxArgs {
     /// Manifest, or a directory of them, to create at the start; may be repeated. Default: the samples in config/samples.
     #[arg(short = 'f', long = "filename", value_name = "FILE|DIR")]
-    pub files: Vec<PathBuf>,
+    pub(super) files: Vec<PathBuf>,
+
+    /// Also read the subdirectories of a directory given with -f.
+    #[arg(short = 'R', long)]
+    recursive: bool,
 
     /// Speed of the sandbox clock relative to real time; at least 1.
     #[arg(long, value_name = "N", default_value_t = 120, value_parser = clap::value_parser!(u32).range(1..=100_000))]
-    pub speed: u32,
+    pub(super) speed: u32,
 
     /// Exit after this much real time. Default: run until Ctrl-C.
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_positive_duration)]
-    pub run_for: Option<Duration>,
+    pub(super) run_for: Option<Duration>,
 
     /// Port of the API server on 127.0.0.1 (plain HTTP); 0 picks a free port.
     #[arg(long, value_name = "PORT", default_value_t = 0)]
-    pub port: u16,
+    pub(super) port: u16,
 
     /// Where to write the sandbox's kubeconfig. Only an earlier sandbox kubeconfig is overwritten. Default: a temporary
     /// file, removed on exit.
     #[arg(long, value_name = "FILE")]
-    pub kubeconfig: Option<PathBuf>,
+    pub(super) kubeconfig: Option<PathBuf>,
 
     /// Run only the API server, in real time: no controllers, simulated Jobs, samples or dashboard.
     #[arg(long, conflicts_with_all = ["speed", "controllers", "job_controller"])]
-    pub server_only: bool,
+    pub(super) server_only: bool,
 
     /// Watch events kept in memory per resource. A watch from an older resourceVersion gets 410 Gone. Lower this for
     /// large objects.
     #[arg(long, value_name = "N", default_value_t = 50_000, value_parser = clap::value_parser!(u32).range(1..))]
-    pub watch_history: u32,
+    pub(super) watch_history: u32,
 
     /// Random seed. Default: a new one, printed at startup.
     #[arg(long, value_name = "N")]
-    pub seed: Option<u64>,
+    pub(super) seed: Option<u64>,
+
+    /// Configuration file whose receivers to use; messages are printed, not sent. Default: a cloudevents receiver for
+    /// each name in the manifests.
+    #[arg(long, value_name = "FILE", conflicts_with = "server_only")]
+    config: Option<PathBuf>,
 
     /// Which controllers run, and their settings.
     #[command(flatten)]
-    pub controller: ControllerArgs,
+    pub(super) controller: ControllerArgs,
     /// The log level and format.
     #[command(flatten)]
-    pub log: LogArgs,
+    pub(super) log: LogArgs,
 }
 
 /// Runs the sandbox until `--for` has elapsed or the process gets SIGTERM or SIGINT.
 ///
 /// # Errors
 /// A manifest cannot be read, every object is rejected, or the port is in use.
-pub async fn execute(args: SandboxArgs) -> anyhow::Result<()> {
-    run(args, MoreFlags::default()).await
-}
-
-/// The flags that are not fields of [`SandboxArgs`].
-#[derive(Default)]
-pub(super) struct MoreFlags {
-    recursive: bool,
-    config: Option<PathBuf>,
-}
-
-impl MoreFlags {
-    /// Reads the flags from the matches of the program's whole command line.
-    pub(super) fn of(matches: &ArgMatches) -> Self {
-        let of = |flags: &ArgMatches| Self {
-            recursive: flags.get_flag("recursive"),
-            config: flags.get_one("config").cloned(),
-        };
-        matches.subcommand_matches("sandbox").map(of).unwrap_or_default()
-    }
-}
-
-/// Like [`execute`], with the flags that [`SandboxArgs`] lacks.
-pub(super) async fn run(args: SandboxArgs, MoreFlags { recursive, config }: MoreFlags) -> anyhow::Result<()> {
-    let notifications = config.as_deref().map(super::config::notifications).transpose()?.unwrap_or_default();
+pub(super) async fn execute(args: SandboxArgs) -> anyhow::Result<()> {
+    let notifications = args.config.as_deref().map(super::config::notifications).transpose()?.unwrap_or_default();
     let clock = if args.server_only { Clock::system() } else { Clock::scaled(args.speed) };
     args.log.init(&clock)?;
     let Manifests { objects, errors, warnings } = if args.files.is_empty() && !args.server_only {
         samples::read()
     } else {
-        Manifests::read_all(&args.files, recursive)
+        Manifests::read_all(&args.files, args.recursive)
     };
     warnings.iter().for_each(terminal::warning);
     errors.iter().for_each(terminal::error);
@@ -231,14 +213,8 @@ fn manager(
     let (observer, lines) = timeline();
     tasks.spawn(print(lines));
     let notifier = notifier(notifications, observer.clone(), clock.clone(), seed);
-    let client = cluster.client();
     let setup = Setup {
-        clients: Clients {
-            requests: client.clone(),
-            watches: client.clone().into(),
-            leases: client,
-            host: address.to_string(),
-        },
+        clients: Clients::in_process(cluster.client(), address.to_string()),
         client_options: ApiClientOptions::default(),
         clock,
         seed,
@@ -247,13 +223,8 @@ fn manager(
         observer: Some(Arc::new(observer)),
         election: None,
     };
-    let run_options = RunOptions { notifier, ..RunOptions::default() };
-    Manager::with_run_options(
-        setup,
-        controller.options_in_sandbox(SHUTDOWN_BUDGET),
-        run_options,
-        &controller.selected_in_sandbox(),
-    )
+    let options = Options { notifier, ..controller.options_in_sandbox(SHUTDOWN_BUDGET) };
+    Manager::new(setup, options, &controller.selected_in_sandbox())
 }
 
 async fn bind_dashboard(

@@ -10,13 +10,13 @@ use crate::controllers::{Gate, REGISTRY, Registration};
 /// The value of `--controllers`: `*` enables all controllers that are on by default, `NAME` enables one, and `-NAME`
 /// disables one. The first entry that names a controller decides, regardless of the position of `*`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ControllerList {
+pub(super) struct ControllerList {
     entries: Vec<String>,
 }
 
 impl ControllerList {
     /// Whether the list enables `controller`.
-    pub fn enables(&self, controller: &Registration) -> bool {
+    pub(super) fn enables(&self, controller: &Registration) -> bool {
         let by_default = || controller.on_by_default && self.entries.iter().any(|entry| entry == "*");
         self.explicit_setting(controller).unwrap_or_else(by_default)
     }
@@ -59,13 +59,13 @@ fn known_names() -> String {
 
 /// The value of `--feature-gates`: comma-separated `NAME=true|false` pairs. A gate that is not listed is on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FeatureGates {
+pub(super) struct FeatureGates {
     set: BTreeMap<Gate, bool>,
 }
 
 impl FeatureGates {
     /// Whether the feature is on.
-    pub fn enabled(&self, feature: Gate) -> bool {
+    pub(super) fn enabled(&self, feature: Gate) -> bool {
         self.set.get(&feature).copied().unwrap_or(true)
     }
 }

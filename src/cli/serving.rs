@@ -29,39 +29,39 @@ const PATHS: &str = "/flagz /metrics /statusz";
 /// Flags about the ports and the end of the process.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Operation")]
-pub struct ServingArgs {
+pub(super) struct ServingArgs {
     /// Address for /metrics, /statusz and /flagz. ":PORT" listens on all interfaces; 0 disables it.
     #[arg(long, value_name = "ADDRESS", default_value = ":8443")]
-    pub metrics_bind_address: BindAddress,
+    pub(super) metrics_bind_address: BindAddress,
 
     /// Serve metrics over HTTPS. Clients need a bearer token with get permission on the path.
     ///
     /// TokenReview and SubjectAccessReview results are cached for up to a minute. false serves plain HTTP without
     /// authentication.
     #[arg(long, value_name = "BOOL", default_value = "true", default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
-    pub metrics_secure: bool,
+    pub(super) metrics_secure: bool,
 
     /// PEM file with the certificate chain of the metrics port. Default: a self-signed certificate.
     ///
     /// Reloaded within 10 seconds of a change. If it is invalid, the previous certificate stays in use, or a
     /// self-signed one at startup.
     #[arg(long, value_name = "FILE")]
-    pub tls_cert_file: Option<PathBuf>,
+    pub(super) tls_cert_file: Option<PathBuf>,
 
     /// PEM file with the private key for --tls-cert-file.
     #[arg(long, value_name = "FILE")]
-    pub tls_private_key_file: Option<PathBuf>,
+    pub(super) tls_private_key_file: Option<PathBuf>,
 
     /// Address for /healthz, /livez and /readyz (plain HTTP); 0 disables it.
     #[arg(long, value_name = "ADDRESS", default_value = ":8081")]
-    pub health_probe_bind_address: BindAddress,
+    pub(super) health_probe_bind_address: BindAddress,
 
     /// How long running reconciles may continue after SIGTERM.
     ///
     /// Keep it at least 10 s below the Pod's terminationGracePeriodSeconds, to leave time for writing events and
     /// releasing the Lease.
     #[arg(long, value_name = "DURATION", default_value = "25s", value_parser = parse_duration)]
-    pub shutdown_budget: Duration,
+    pub(super) shutdown_budget: Duration,
 }
 
 /// The state that the HTTP endpoints expose.

@@ -23,7 +23,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::controllers::shadow::{Record, Report, Shadow, Summary};
-use crate::controllers::{Options, Registration, RunOptions, Setup};
+use crate::controllers::{Options, Registration, Setup};
 
 /// The maximum number of lines that are queued for a slow reader, which is about 50 MB. Further records are dropped and
 /// counted.
@@ -32,21 +32,21 @@ const MAX_QUEUED_LINES: usize = 100_000;
 /// Flags of shadow mode.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Shadow mode")]
-pub struct ShadowArgs {
+pub(super) struct ShadowArgs {
     /// Write nothing to the cluster, and report where the active controller behaves differently from this one.
     ///
     /// Needs only get, list and watch permissions on CronJobs and Jobs. Disables leader election.
     #[arg(long, value_name = "BOOL", default_value_t = false, default_missing_value = "true", num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
-    pub shadow: bool,
+    pub(super) shadow: bool,
 
     /// File that --shadow appends its JSON lines to, or "-" for standard output.
     #[arg(long, value_name = "FILE", default_value = "-")]
-    pub shadow_report: Destination,
+    pub(super) shadow_report: Destination,
 }
 
 /// Value of `--shadow-report`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Destination {
+pub(super) enum Destination {
     /// Standard output; logs go to standard error.
     Stdout,
     /// This file, appended to.
@@ -136,7 +136,6 @@ pub(super) fn prepare(
     to: &Destination,
     setup: Setup,
     options: Options,
-    run_options: RunOptions,
     controllers: &[&Registration],
     stop: &CancellationToken,
 ) -> anyhow::Result<impl Future<Output = anyhow::Result<()>> + use<>> {
@@ -147,7 +146,7 @@ pub(super) fn prepare(
         tokio::task::spawn_blocking(move || write(out, queued).inspect_err(|_| stop_on_error.cancel()));
     tracing::info!(to, "shadow mode: nothing is written to the cluster; records go to the report");
     let report = Arc::new(LineReport::new(lines));
-    let shadow = Shadow::with_run_options(setup, options, run_options, controllers, report);
+    let shadow = Shadow::new(setup, options, controllers, report);
     Ok(async move {
         // When this returns, `report` has been dropped. That closes the channel and ends the writer.
         shadow.run(stop).await;

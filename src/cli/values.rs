@@ -34,7 +34,7 @@ impl Contradiction {
 ///
 /// # Errors
 /// The text is not a duration. The message gives examples.
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     duration::parse(text).map_err(|error| {
         let fix = error.fix().map(|fix| format!("; {fix}")).unwrap_or_default();
         format!("{text:?} is not a duration such as 90s, 1h30m or 500ms{fix}")
@@ -45,7 +45,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 ///
 /// # Errors
 /// The text is not such a path, or is the name of the built-in Job controller.
-pub fn parse_manager(text: &str) -> Result<Arc<str>, String> {
+pub(super) fn parse_manager(text: &str) -> Result<Arc<str>, String> {
     const MAX_LEN: usize = 63;
     let is_domain = |domain: &str| {
         let label = |label: &str| {
@@ -72,7 +72,7 @@ pub fn parse_manager(text: &str) -> Result<Arc<str>, String> {
 ///
 /// # Errors
 /// The text is not a duration, or is zero.
-pub fn parse_positive_duration(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_positive_duration(text: &str) -> Result<Duration, String> {
     match parse_duration(text)? {
         Duration::ZERO => Err("must be longer than 0".to_owned()),
         duration => Ok(duration),
@@ -82,7 +82,7 @@ pub fn parse_positive_duration(text: &str) -> Result<Duration, String> {
 /// An address to listen on, in the syntax of the Kubernetes components: `0` to disable the listener, `:8080` for all
 /// interfaces, `127.0.0.1:8080` or `[::1]:8080`. Port 0 picks a free port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BindAddress {
+pub(super) enum BindAddress {
     /// Do not listen.
     Off,
     /// Listen on this port on all interfaces.
@@ -96,7 +96,7 @@ impl BindAddress {
     ///
     /// # Errors
     /// The address is in use, or does not belong to this host.
-    pub async fn bind(self) -> io::Result<Option<TcpListener>> {
+    pub(super) async fn bind(self) -> io::Result<Option<TcpListener>> {
         match self {
             Self::Off => Ok(None),
             Self::At(address) => TcpListener::bind(address).await.map(Some),
@@ -142,7 +142,7 @@ impl fmt::Display for BindAddress {
 ///
 /// # Errors
 /// The zone is unknown. The message is the same as in the upstream controllers.
-pub fn parse_zone(name: &str) -> Result<Zone, String> {
+pub(super) fn parse_zone(name: &str) -> Result<Zone, String> {
     Zone::load(name, Zone::UTC).map_err(|error| error.to_string())
 }
 

@@ -38,7 +38,7 @@ use super::metrics::RequestMetrics;
 use super::permits::{Permit, Permits, RequestKind};
 use super::rate_limit::{RateLimit, RateLimiter};
 use super::slots::{LoadSignal, Outstanding, Slot, Slots};
-use super::ticket::{Lane, Ticket, Urgency};
+use super::ticket::{Lane, Ticket};
 use super::trace::RequestTrace;
 use super::validity::Validity;
 use crate::clock::Clock;
@@ -114,21 +114,11 @@ struct Inner {
 impl ApiClient {
     /// Wraps `client`, which must not retry requests itself.
     pub fn new(client: Client, clock: Clock, options: ApiClientOptions, metrics: RequestMetrics) -> Self {
-        Self::gated(client, clock, options, metrics, None)
+        Self::on_connection(client, Connection::default(), clock, options, metrics, None)
     }
 
-    /// Like [`Self::new`], but sends writes only while `gate` is open, that is, while this process is the leader.
-    pub fn gated(
-        client: Client,
-        clock: Clock,
-        options: ApiClientOptions,
-        metrics: RequestMetrics,
-        gate: Option<Validity>,
-    ) -> Self {
-        Self::on_connection(client, Connection::default(), clock, options, metrics, gate)
-    }
-
-    /// Like [`Self::gated`], for a `client` whose `connection` the leader checks.
+    /// Like [`Self::new`], for a `client` whose `connection` the leader checks. It sends writes only while `gate` is open,
+    /// that is, while this process is the leader.
     pub(crate) fn on_connection(
         client: Client,
         connection: Connection,
@@ -170,23 +160,9 @@ impl ApiClient {
     /// # Errors
     /// The API server's error status, or code 0 if no complete response arrived in time. While the write gate is
     /// closed, a write is not sent and fails as [withheld](ApiFailure::withheld).
-    pub async fn send(&self, urgency: Urgency, request: ApiRequest) -> Result<Bytes, ApiFailure> {
-        self.submit(&urgency.into(), request).await
-    }
-
-    /// Like [`Self::send`], for a request that `ticket` describes.
-    pub(crate) async fn submit(&self, ticket: &Ticket<'_>, request: ApiRequest) -> Result<Bytes, ApiFailure> {
+    pub async fn submit(&self, ticket: &Ticket<'_>, request: ApiRequest) -> Result<Bytes, ApiFailure> {
         let sending = self.begin(ticket.clone(), None).queue(request.is_write()).await?.send(request);
         sending.await
-    }
-
-    /// Waits in the queue until one request may be sent. The caller can build the request afterwards, which saves
-    /// memory when thousands of requests wait in a burst.
-    ///
-    /// # Errors
-    /// While the write gate is closed, a write fails as [withheld](ApiFailure::withheld).
-    pub async fn turn<'a>(&'a self, urgency: &'a Urgency, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
-        self.begin(urgency.clone().into(), None).queue(is_write).await
     }
 
     /// The underlying client, for reads that must not delay other requests. They bypass the queue and the rate limit,
@@ -219,7 +195,8 @@ pub(super) struct Pending<'a> {
 }
 
 impl<'a> Pending<'a> {
-    /// See [`ApiClient::turn`].
+    /// Waits in the queue until the request may be sent. The caller can build it afterwards, which saves memory when
+    /// thousands of requests wait in a burst.
     pub(super) async fn queue(self: Box<Self>, is_write: bool) -> Result<Turn<'a>, ApiFailure> {
         let Self { client, ticket, handover, trace, .. } = &*self;
         // The gate is checked before queueing too, so that a write that cannot be sent does not occupy a slot.

@@ -13,7 +13,6 @@ use http_body_util::{BodyExt, StreamBody};
 use kube::Client;
 use kube::client::Body;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use tower::BoxError;
 
 use super::reflector::Cached;
@@ -44,7 +43,7 @@ impl Thing {
     }
 
     /// Decodes the JSON that [`thing_json`] writes. Fails if the object has a field named `bad`.
-    pub(crate) fn decode(raw: &RawValue) -> Result<Self, String> {
+    pub(crate) fn decode(text: &str) -> Result<Self, String> {
         #[derive(Deserialize)]
         struct Wire {
             metadata: Meta,
@@ -58,7 +57,7 @@ impl Thing {
             uid: String,
             resource_version: String,
         }
-        let wire: Wire = serde_json::from_str(raw.get()).map_err(|e| e.to_string())?;
+        let wire: Wire = serde_json::from_str(text).map_err(|e| e.to_string())?;
         if wire.bad.is_some() {
             return Err("field bad: is set".into());
         }

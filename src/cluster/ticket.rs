@@ -10,7 +10,7 @@ pub(crate) type Check<'a> = &'a (dyn Fn() -> bool + Sync);
 
 /// How one request waits in the client.
 #[derive(Clone)]
-pub(crate) struct Ticket<'a> {
+pub struct Ticket<'a> {
     /// What the request is for, as the log shows it.
     pub(crate) purpose: &'static str,
     /// Empty for a request about the whole cluster.
@@ -30,7 +30,7 @@ pub(crate) struct Ticket<'a> {
 
 impl Ticket<'_> {
     /// A request that goes last among its kind and is never withdrawn.
-    pub(crate) fn new(purpose: &'static str, namespace: Arc<str>, lane: Lane) -> Self {
+    pub fn new(purpose: &'static str, namespace: Arc<str>, lane: Lane) -> Self {
         let (group, class) = (RequestGroup::Other, Class::Other);
         Self { purpose, namespace, lane, group, class, kind: None, precedes_create: false, send_by: None, check: None }
     }
@@ -48,12 +48,6 @@ impl Ticket<'_> {
 
     pub(super) fn stands(&self) -> bool {
         self.check.is_none_or(|stands| stands())
-    }
-}
-
-impl From<Urgency> for Ticket<'_> {
-    fn from(Urgency { lane, due, tenant }: Urgency) -> Self {
-        Self { class: due.map_or(Class::Other, Class::Start), ..Self::new(lane.as_str(), tenant, lane) }
     }
 }
 
@@ -84,16 +78,4 @@ impl Lane {
             Self::Event => "event",
         }
     }
-}
-
-/// The priority of a request, and the namespace that it counts against.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Urgency {
-    /// Selects the permits that the request waits for. Each lane has its own.
-    pub lane: Lane,
-    /// The time by which the request's run should start. Within one lane and namespace, earlier times go first and
-    /// `None` goes last.
-    pub due: Option<WallTime>,
-    /// The namespace. Slots are shared fairly among namespaces, so that a burst in one does not delay the others.
-    pub tenant: Arc<str>,
 }

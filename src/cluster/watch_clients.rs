@@ -35,6 +35,12 @@ impl WatchClients {
         Ok(Self(clients))
     }
 
+    /// One client for all namespaces.
+    #[cfg(feature = "sandbox")]
+    pub fn single(client: Client) -> Self {
+        Self(vec![WatchClient { client, connection: Connection::default() }])
+    }
+
     /// The client for requests that belong to no particular namespace scope.
     pub fn first(&self) -> &Client {
         &self.0[0].client
@@ -47,13 +53,6 @@ impl WatchClients {
 
     pub(super) fn all(&self) -> &[WatchClient] {
         &self.0
-    }
-}
-
-impl From<Client> for WatchClients {
-    /// One client for all namespaces.
-    fn from(client: Client) -> Self {
-        Self(vec![WatchClient { client, connection: Connection::default() }])
     }
 }
 

@@ -15,7 +15,7 @@ use super::cronjob::CronJobController;
 use super::expiry::ExpiryController;
 use super::job::JobController;
 use super::term::Queue;
-use super::{Counts, Deps, Options, Registration, Serves};
+use super::{Counts, Deps, Registration, Serves};
 use crate::cache::CacheStatus;
 
 /// One instance of a controller. It lives as long as the process, but its actors last for one leadership term.
@@ -82,11 +82,11 @@ pub(super) struct Instances {
 
 impl Instances {
     /// Builds one instance for each namespace scope, without starting it.
-    pub(super) fn new(registration: &Registration, scopes: &[Deps], options: &Options) -> Self {
+    pub(super) fn new(registration: &Registration, scopes: &[Deps]) -> Self {
         let new = |deps| match registration.serves {
-            Serves::CronJobs(flavor) => Box::new(CronJobController::new(registration, flavor, deps, options)) as _,
-            Serves::Jobs => Box::new(JobController::new(registration, deps, options)) as _,
-            Serves::ExpiredJobs => Box::new(ExpiryController::new(registration, deps, options)) as _,
+            Serves::CronJobs(flavor) => Box::new(CronJobController::new(registration, flavor, deps)) as _,
+            Serves::Jobs => Box::new(JobController::new(registration, deps)) as _,
+            Serves::ExpiredJobs => Box::new(ExpiryController::new(registration, deps)) as _,
         };
         Self { name: registration.name, all: scopes.iter().map(new).collect() }
     }

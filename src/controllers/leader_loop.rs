@@ -6,7 +6,6 @@
 //!   has already stopped all writes. The reconciles are then aborted, and finally their actors are dropped.
 //! - At shutdown the reconciles in flight finish and their events are written before the Lease is released.
 
-use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +26,7 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 pub(super) struct LeaderLoop {
     pub(super) elector: Elector,
     /// Runs during each term. `None` if the clients cannot reconnect.
-    pub(super) connection_check: Option<ConnectionCheck>,
+    pub(super) connection_check: ConnectionCheck,
     pub(super) controllers: Vec<Arc<Instances>>,
     /// One for each controller.
     pub(super) readiness: Vec<Readiness>,
@@ -75,12 +74,6 @@ impl LeaderLoop {
                 event_writer.end().await;
             }
         };
-        let check_connections = async {
-            match &self.connection_check {
-                Some(check) => check.run().await,
-                None => pending().await,
-            }
-        };
         let mut work = pin!(work);
         tokio::select! {
             biased;
@@ -88,7 +81,7 @@ impl LeaderLoop {
                 let next = if stop.is_cancelled() { "exit" } else { "standby" };
                 tracing::warn!(%lost, next, "lost leadership");
             }
-            never = check_connections => match never {},
+            never = self.connection_check.run() => match never {},
             () = &mut work => return true,
         }
         abort.cancel();

@@ -29,33 +29,29 @@ pub(crate) mod managed_by;
 mod manager;
 mod namespaces;
 mod object_recorder;
+mod options;
 mod readiness;
 mod receiver_faults;
 mod registry;
-mod run_options;
 mod scheduler_queue;
 pub mod shadow;
 mod term;
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 pub use self::manager::{Manager, Setup};
+pub use self::options::{MetricsSelection, Options};
 pub use self::registry::{Gate, REGISTRY, Registration, Serves};
-pub use self::run_options::{MetricsSelection, RunOptions};
 pub use crate::model::role::{CronJobScope, Observe};
 
 use crate::cache::Caches;
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, EventRecorder, Leadership};
 use crate::engine;
-use crate::jobs::Mandate;
-use crate::jobs::names::MANAGED_BY_US;
 use crate::model::{EventContent, ObjectKey, WallTime};
-use crate::schedule::Zone;
 use crate::telemetry::{ControllerMetrics, JobMetrics, RunMetrics};
-use crate::workqueue::{self, RateLimiterConfig};
+use crate::workqueue::{self};
 
 /// The dependencies that each controller instance is built from. There is one set for each namespace scope.
 #[derive(Clone)]
@@ -70,7 +66,7 @@ struct Deps {
     scheduler_queue: Option<Arc<scheduler_queue::SchedulerQueue>>,
     clock: Clock,
     seed: u64,
-    run_options: RunOptions,
+    options: Options,
     /// The namespace of this instance of the controller; `None` for the whole cluster.
     namespace: Option<Arc<str>>,
     metrics: Metrics,
@@ -93,42 +89,6 @@ struct Metrics {
     jobs: JobMetrics,
     runs: RunMetrics,
     late_runs: Arc<late_runs::LateRuns>,
-}
-
-/// Settings for the controllers' concurrency, retries and shutdown, and for which Jobs they manage.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// The number of concurrent reconciles in each CronJob controller (`--concurrent-cron-job-syncs`).
-    pub concurrent_syncs: usize,
-    /// The number of shards into which each controller's work queue is split.
-    pub shards: usize,
-    /// The backoff between retries of a key.
-    pub rate_limiter: RateLimiterConfig,
-    /// The time zone of schedules that specify none (`--default-time-zone`).
-    pub local_zone: Zone,
-    /// How long reconciles in flight may continue after shutdown has been requested.
-    pub shutdown_budget: Duration,
-    /// `spec.managedBy` of the `batch/v1` Jobs that the CronJob controller creates (`--job-managed-by`).
-    pub job_managed_by: Option<Arc<str>>,
-    /// Which Jobs the Job controller manages (`--job-controller`, `--job-controller-name`).
-    pub mandate: Mandate,
-    /// The number of concurrent reconciles in the Job controller, and in the TTL controller (`--concurrent-job-syncs`).
-    pub concurrent_job_syncs: usize,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            concurrent_syncs: 256,
-            shards: 4,
-            rate_limiter: RateLimiterConfig::default(),
-            local_zone: Zone::UTC,
-            shutdown_budget: Duration::from_secs(25),
-            job_managed_by: None,
-            mandate: Mandate::marked(MANAGED_BY_US),
-            concurrent_job_syncs: 128,
-        }
-    }
 }
 
 /// An in-process listener for the Kubernetes events that the controllers emit. It must not block.

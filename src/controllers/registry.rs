@@ -62,6 +62,7 @@ pub static REGISTRY: [Registration; 4] = [
 
 impl Registration {
     /// The controllers that `--controllers=*` includes.
+    #[cfg(feature = "sandbox")]
     pub fn by_default() -> Vec<&'static Self> {
         REGISTRY.iter().filter(|controller| controller.on_by_default).collect()
     }

@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use parking_lot::{RwLock, RwLockReadGuard};
 use tokio_util::sync::CancellationToken;
 
-use super::{Deps, Options, Registration};
+use super::{Deps, Registration};
 use crate::cache::qualified;
 use crate::clock::Clock;
 use crate::engine::{self, Reconciler, Supervisor};
@@ -46,13 +46,13 @@ pub(super) struct EngineSetup {
 }
 
 impl EngineSetup {
-    pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
+    pub(super) fn new(registration: &Registration, deps: &Deps) -> Self {
         Self {
             name: registration.name,
             namespace: deps.namespace.clone(),
-            rate_limiter: options.rate_limiter,
-            concurrency: options.concurrent_syncs,
-            shards: options.shards,
+            rate_limiter: deps.options.rate_limiter,
+            concurrency: deps.options.concurrent_syncs,
+            shards: deps.options.shards,
             seed: deps.seed,
             clock: deps.clock.clone(),
             engine_metrics: deps.metrics.engine.clone(),

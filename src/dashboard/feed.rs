@@ -64,7 +64,7 @@ impl<T: Cached> Feed<T> {
     ) -> Self {
         let confirmed = Latest::new(contact.moment());
         let (sink_confirmed, sink_contact) = (confirmed.clone(), contact.clone());
-        let reflector = Reflector::with_text_decoder(
+        let reflector = Reflector::new(
             options.client.streams.clone(),
             options.clock.clone(),
             ReflectorOptions::new(path, path, options.seed),

@@ -26,8 +26,8 @@ use crate::model::{
 use crate::monitor::{Monitor, MonitorState};
 use crate::plan::{CronJobObject, Plan, RunId};
 use crate::reconcile::{
-    Context, Edit, JobCache, Memory, Reconcile, ReconcileRequest, ReconcileResponse, Settings, on_cronjob_added,
-    on_cronjob_updated, on_job_added, on_job_updated,
+    Context, Edit, JobCache, Memory, Reconcile, ReconcileRequest, ReconcileResponse, Settings, edit_warning,
+    on_job_updated, owner_of,
 };
 use crate::schedule::Zone;
 
@@ -68,7 +68,7 @@ pub fn run(input: &[u8]) {
         objects,
         response_digits: response_digits.bytes().collect(),
     };
-    case.run_watch_handlers(settings, before.as_deref(), now);
+    case.run_watch_handlers(settings, before.as_deref());
     let (mut memory, mut monitor) = (Memory::default(), MonitorState::default());
     for _ in 0..2 {
         case.reconcile(settings, context(), &mut memory, &mut monitor, now);
@@ -118,15 +118,14 @@ impl JobCache for FuzzCase {
 
 impl FuzzCase {
     /// Runs the watch event handlers on all objects, to check that they do not panic.
-    fn run_watch_handlers(&self, settings: Settings, before: Option<&CronJob>, now: DateTime<Utc>) {
-        let _added = on_cronjob_added(&self.cronjob);
+    fn run_watch_handlers(&self, settings: Settings, before: Option<&CronJob>) {
         if let Some(before) = before {
-            let _updated = on_cronjob_updated(settings, before, &self.cronjob, now);
+            let _updated = edit_warning(settings, before, &self.cronjob);
         }
         let owners = |key: &ObjectKey| (*key == self.cronjob.key).then(|| self.cronjob.uid.clone());
         for pair in self.jobs.windows(2) {
             if let [old, new] = pair {
-                let _job = (on_job_added(self.flavor, old, &owners), on_job_updated(self.flavor, old, new, &owners));
+                let _job = (owner_of(self.flavor, old, &owners), on_job_updated(self.flavor, old, new, &owners));
             }
         }
     }

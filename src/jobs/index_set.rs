@@ -98,6 +98,7 @@ impl IndexSet {
     }
 
     /// The indexes in order.
+    #[cfg(feature = "sandbox")]
     pub fn iter(&self) -> impl Iterator<Item = i32> + '_ {
         self.intervals.iter().flat_map(|interval| interval.first..=interval.last)
     }

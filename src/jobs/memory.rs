@@ -101,6 +101,7 @@ enum CacheState {
 
 impl Memory {
     /// The state for a Job whose caches are known to show all writes of other processes.
+    #[cfg(feature = "sandbox")]
     pub fn trusting(uid: Uid) -> Self {
         Self { uid, cache_state: CacheState::Current, ..Self::default() }
     }

@@ -11,7 +11,7 @@
 //!   same requests, events and status.
 //! - A terminated Pod is counted exactly once, wherever a reconcile is interrupted and however stale the caches are
 //!   (see `accounting.rs`).
-//! - Every deviation from Kubernetes' Job controller is a named rule in `docs/parity.md`; see [`Rule`]. Comments cite
+//! - Every deviation from Kubernetes' Job controller is a named rule in `docs/parity.md`. Comments cite
 //!   them as "rule `some-name`".
 
 mod accounting;
@@ -36,7 +36,6 @@ mod order;
 mod orphans;
 mod per_index;
 mod pod_counts;
-mod rules;
 mod step;
 mod success_policy;
 mod ttl;
@@ -56,7 +55,6 @@ pub use new_pod::{IndexAdditions, PodAdditions};
 pub(crate) use orphans::kept_finalizer;
 pub use orphans::{Orphan, free, is_gone, orphan, sweep_result};
 pub use per_index::IndexFailures;
-pub use rules::Rule;
 pub use step::{BATCH_PERIOD, Step};
 pub use ttl::{NoFinishTime, expires_at};
 pub use watch::{

@@ -1,6 +1,6 @@
 //! The string constants of the Job API: annotation keys, `managedBy` values, condition types and reasons.
 
-pub use crate::model::{COMPLETION_INDEX, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT, TRACKING_FINALIZER};
+pub(crate) use crate::model::{COMPLETION_INDEX, INDEX_FAILURE_COUNT, INDEX_IGNORED_FAILURE_COUNT};
 
 /// The environment variable that holds a container's completion index.
 pub const COMPLETION_INDEX_VARIABLE: &str = "JOB_COMPLETION_INDEX";

@@ -51,6 +51,7 @@ impl PodAdditions {
     }
 
     /// The index, if the Pod has one.
+    #[cfg(feature = "sandbox")]
     pub fn completion_index(&self) -> Option<i32> {
         self.index.as_ref().map(|additions| additions.index)
     }

@@ -31,7 +31,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 pub(crate) use cronjob::inspect_cronjob;
-pub(crate) use object::ManifestObject;
+pub use object::ManifestObject;
 pub(crate) use problem::{ManifestProblem, ManifestProblemKind, ManifestSource};
 pub(crate) use search::Search;
 pub(crate) use template::has_placeholder;
@@ -39,9 +39,9 @@ pub(crate) use yaml::fix_of_non_breaking_space;
 
 /// The result of reading manifests.
 #[derive(Debug, Default)]
-pub(crate) struct Manifests {
+pub struct Manifests {
     /// The objects in order, with lists replaced by their items.
-    pub(crate) objects: Vec<ManifestObject>,
+    pub objects: Vec<ManifestObject>,
     /// Input that could not be read.
     pub(crate) errors: Vec<ManifestProblem>,
     /// Input that was read or skipped, but may not mean what its author intended.
@@ -73,7 +73,8 @@ impl Manifests {
     }
 
     /// Like [`Self::read`], for objects of all kinds.
-    pub(crate) fn read_all(paths: &[PathBuf], recursive: bool) -> Self {
+    #[cfg(feature = "sandbox")]
+    pub fn read_all(paths: &[PathBuf], recursive: bool) -> Self {
         Self::read_paths(paths, recursive, Keep::All)
     }
 
@@ -92,6 +93,7 @@ impl Manifests {
     }
 
     /// Adds the objects of `text`; `path` is for messages.
+    #[cfg(feature = "sandbox")]
     pub(crate) fn add_text(&mut self, path: &Path, text: &str) {
         self.add_documents(path, text, Selection::Named, Keep::All);
     }

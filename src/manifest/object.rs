@@ -12,11 +12,11 @@ use crate::schema::path;
 
 /// An object with `apiVersion` and `kind`. Displays as `Kind namespace/name`.
 #[derive(Clone, Debug)]
-pub(crate) struct ManifestObject {
+pub struct ManifestObject {
     /// The file and the line on which the object starts.
     pub(crate) source: ManifestSource,
     /// The object as kubectl parses it.
-    pub(crate) value: Value,
+    pub value: Value,
     lines: Lines,
 }
 

@@ -89,3 +89,93 @@ fn unrelated_objects_are_not_kept() {
     assert!(list["items"][0]["data"].is_null());
     assert_eq!(parse(&text).objects[1].value["data"]["a"], "b");
 }
+
+fn names_of(manifests: &Manifests) -> Vec<String> {
+    assert!(manifests.errors.is_empty(), "{:?}", manifests.errors);
+    manifests.objects.iter().map(|object| object.value["metadata"]["name"].as_str().unwrap().to_owned()).collect()
+}
+
+fn names(text: &str) -> Vec<String> {
+    names_of(&parse(text))
+}
+
+#[test]
+fn one_file_can_hold_thousands_of_cronjobs() {
+    let item =
+        "{apiVersion: batch/v1, kind: CronJob, metadata: {name: a, labels: {a: b, c: d}}, spec: {schedule: '@daily'}}";
+    let documents = vec![item; 3000].join("\n---\n");
+    assert_eq!(parse(&documents).objects.len(), 3000);
+    let list = format!("apiVersion: v1\nkind: List\nitems:\n- {}\n", vec![item; 20_000].join("\n- "));
+    assert_eq!(parse(&list).objects.len(), 20_000);
+}
+
+#[test]
+fn exponentially_expanding_aliases_are_rejected() {
+    let mut bomb = "kind: List\napiVersion: v1\nl0: &l0 [x, x, x, x, x, x, x, x]\n".to_owned();
+    for level in 1..12 {
+        let aliases = vec![format!("*l{}", level - 1); 8].join(", ");
+        bomb += &format!("l{level}: &l{level} [{aliases}]\n");
+    }
+    let manifests = parse(&bomb);
+    assert_eq!((manifests.objects.len(), manifests.errors.len()), (0, 1));
+}
+
+#[test]
+fn documents_and_lists_are_read_in_order() {
+    let text = "\
+# only a remark
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: a}
+---
+---
+apiVersion: v1
+kind: List
+items:
+- {apiVersion: batch/v1, kind: CronJob, metadata: {name: b}}
+- {apiVersion: v1, kind: ConfigMap, metadata: {name: c}}
+---
+apiVersion: batch/v1
+kind: CronJobList
+items:
+- metadata: {name: d}
+";
+    assert_eq!(names(text), ["a", "b", "c", "d"]);
+    assert_eq!(names("{apiVersion: example.com/v1, kind: AccessList, metadata: {name: no list}}"), ["no list"]);
+    let last = parse(text).objects.pop().unwrap().value;
+    assert_eq!((&last["kind"], &last["apiVersion"]), (&"CronJob".into(), &"batch/v1".into()));
+}
+
+#[test]
+fn json_is_accepted() {
+    assert_eq!(names(r#"{"apiVersion":"batch/v1","kind":"CronJob","metadata":{"name":"a"}}"#), ["a"]);
+}
+
+#[test]
+fn an_unquoted_star_is_a_syntax_error() {
+    let manifests = parse("apiVersion: batch/v1\nkind: CronJob\nspec:\n  schedule: */5 * * * *\n");
+    assert!(matches!(manifests.errors[0].cause, ManifestProblemKind::Syntax { .. }), "{}", manifests.errors[0]);
+}
+
+#[test]
+fn a_document_that_is_not_an_object_is_reported_with_its_line() {
+    for (text, line) in
+        [("apiVersion: v1\nkind: ConfigMap\n---\nhello\n", 4), ("kind: List\napiVersion: v1\nitems: [1]\n", 3)]
+    {
+        let errors = Vec::from_iter(parse(text).errors.iter().map(ToString::to_string));
+        assert_eq!(errors, [format!("f:{line}: not an object with apiVersion and kind")]);
+    }
+}
+
+#[test]
+fn a_directory_is_read_in_order_of_name_without_other_files() {
+    let folder = tempfile::tempdir().unwrap();
+    let read = || Manifests::read_all(&[folder.path().to_owned()], false);
+    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+    assert!(matches!(read().errors[0].cause, ManifestProblemKind::NoFiles { .. }));
+    write("b.yml", "{apiVersion: v1, kind: A, metadata: {name: second}}");
+    write("a.yaml", "{apiVersion: v1, kind: A, metadata: {name: first}}");
+    write("README.md", "not YAML: [");
+    assert_eq!(names_of(&read()), ["first", "second"]);
+}

@@ -62,13 +62,13 @@ pub struct EventContent {
 
 /// The longest message that is kept, in bytes. It is enough for a webhook's reason for rejecting a request, but the API
 /// server may also quote megabytes of the rejected object.
-pub const LONGEST_MESSAGE_BYTES: usize = 16 * 1024;
+pub(crate) const LONGEST_MESSAGE_BYTES: usize = 16 * 1024;
 
 /// The suffix of a truncated message.
 pub(super) const CUT: &str = "...";
 
 /// Truncates a message of more than `longest` bytes at a character boundary, and appends `...`.
-pub fn shortened(mut message: String, longest: usize) -> String {
+pub(crate) fn shortened(mut message: String, longest: usize) -> String {
     if message.len() > longest {
         message.truncate(prefix(&message, longest.saturating_sub(CUT.len())).len());
         message.push_str(CUT);

@@ -72,7 +72,7 @@ impl fmt::Display for Uid {
 
 /// A scheduled time in minutes since the Unix epoch, which is the suffix of its Job's name. It is truncated toward
 /// zero, as in the upstream controllers.
-pub fn unix_minutes(at: WallTime) -> i64 {
+pub(crate) fn unix_minutes(at: WallTime) -> i64 {
     at.timestamp() / 60
 }
 
@@ -91,7 +91,7 @@ pub fn compare_versions(a: &str, b: &str) -> Option<Ordering> {
 
 /// Whether the resource version `own`, which the API server returned for a write, is newer than the `cached` one. If
 /// the two cannot be ordered, it counts as newer only if `cached` is among the overwritten versions in `over`.
-pub fn is_newer_than_cached(own: &str, over: &[Box<str>], cached: &str) -> bool {
+pub(crate) fn is_newer_than_cached(own: &str, over: &[Box<str>], cached: &str) -> bool {
     match compare_versions(own, cached) {
         Some(order) => order == Ordering::Greater,
         None => over.iter().any(|over| **over == *cached),

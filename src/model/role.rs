@@ -16,7 +16,6 @@ pub(crate) enum Role {
 
 /// Which CronJobs the controller runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CronJobScope {
     /// All of them. The built-in controller must be off.
     All,
@@ -28,7 +27,6 @@ pub enum CronJobScope {
 
 /// Selects the CronJobs to observe by the label `cronjob-controller.dev/observed`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Observe {
     /// All, except where the label is `false`.
     All,

@@ -17,7 +17,6 @@ const MAX_LABELS: usize = 10;
 /// Where notifications and the heartbeat are sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct NotificationConfig {
     /// The receivers that CronJobs can choose from.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -42,7 +41,6 @@ pub struct NotificationConfig {
 /// One destination of notifications.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ReceiverConfig {
     /// The name that CronJobs use in the `notify` annotation.
     pub name: String,
@@ -74,7 +72,6 @@ pub struct ReceiverConfig {
 /// The wire format of a receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "comments would turn the schema's `enum` into a `oneOf`")]
 pub enum ReceiverType {
     Slack,
@@ -86,7 +83,6 @@ pub enum ReceiverType {
 /// The destination of the heartbeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct HeartbeatConfig {
     /// A file that contains the URL.
     pub url_file: PathBuf,
@@ -101,7 +97,6 @@ pub struct HeartbeatConfig {
 /// A mistake in the `notifications` section.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
-#[non_exhaustive]
 pub struct ConfigError {
     /// Such as `notifications.receivers[0].name`.
     pub field: String,
@@ -111,7 +106,6 @@ pub struct ConfigError {
 
 /// What is wrong with a field.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum ConfigProblem {
     #[error("{0:?} must be at most 63 lower-case letters, digits or '-', and start and end with a letter or digit")]
@@ -146,6 +140,7 @@ pub enum ConfigProblem {
 
 impl ReceiverConfig {
     /// A receiver for all namespaces, with every option off.
+    #[cfg(feature = "sandbox")]
     pub fn new(name: impl Into<String>, kind: ReceiverType, url_file: impl Into<PathBuf>) -> Self {
         Self {
             name: name.into(),

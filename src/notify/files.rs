@@ -12,7 +12,6 @@ use super::ReceiverType;
 
 /// Why a receiver's file cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum FileError {
     #[error("must be the path of a file that contains the value")]

@@ -36,7 +36,6 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Sends notifications and the heartbeat. Clones share their queues. The default has no receivers.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct Notifier {
     directory: Arc<Directory>,
     mask: Mask,
@@ -256,16 +255,9 @@ impl Notifier {
         });
     }
 
-    /// Makes one attempt to send a test message. `heartbeat` names the heartbeat, unless a receiver has that name.
-    /// Control characters in the response's body are escaped, except line feeds and tabs.
-    ///
-    /// # Errors
-    /// There is no such receiver, one of its files cannot be used, or it did not respond.
-    pub async fn send_test(&self, receiver: &str, now: WallTime) -> Result<Response, DeliveryError> {
-        self.send_sample(receiver, &Sample::default(), now).await
-    }
-
-    /// Like [`Self::send_test`], with the namespace and the labels of `sample`.
+    /// Makes one attempt to send a test message, with the namespace and the labels of `sample`. `heartbeat` names the
+    /// heartbeat, unless a receiver has that name. Control characters in the response's body are escaped, except line
+    /// feeds and tabs.
     pub(crate) async fn send_sample(
         &self,
         receiver: &str,
@@ -298,7 +290,3 @@ impl fmt::Debug for Notifier {
         f.debug_struct("Notifier").field("directory", &self.directory).finish_non_exhaustive()
     }
 }
-
-// `RunOptions` holds a notifier and must keep these traits. The state is behind a lock whose poison is ignored.
-impl std::panic::UnwindSafe for Notifier {}
-impl std::panic::RefUnwindSafe for Notifier {}

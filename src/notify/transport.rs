@@ -18,7 +18,6 @@ pub trait Transport: Send + Sync {
 
 /// A POST request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Request {
     /// The receiver's name, or [`HEARTBEAT`].
     pub receiver: String,
@@ -38,7 +37,6 @@ impl Request {
 
 /// A receiver's response, whatever its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Response {
     /// The HTTP status code.
     pub status: u16,
@@ -50,6 +48,7 @@ pub struct Response {
 
 impl Response {
     /// A response without `Retry-After`.
+    #[cfg(feature = "sandbox")]
     pub fn new(status: u16, body: impl Into<String>) -> Self {
         Self { status, retry_after: None, body: body.into() }
     }
@@ -67,7 +66,6 @@ impl Response {
 
 /// Why a request got no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum DeliveryError {
     #[error("no receiver is named {0:?}")]

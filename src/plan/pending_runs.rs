@@ -19,9 +19,9 @@ use chrono::TimeDelta;
 
 pub(crate) use self::requests::{MAX_BACKFILL_RUNS, Rejection};
 pub(crate) use self::search::Budget;
-use super::{CronJobObject, Exclusions, Jitter, MissedRuns, RunPolicy, Times};
+use super::{CronJobObject, Exclusions, Jitter, MissedRuns, RunPolicy, Times, effective_schedule};
 use crate::model::{CronJob, Cutoff, Reason, WallTime, unix_minutes};
-use crate::schedule::{GO_DURATION_MAX_S, Missed, MissedCount, NeverTwice, Zone};
+use crate::schedule::{GO_DURATION_MAX_S, Missed, MissedCount, NeverTwice, ParseError, Schedule, Zone};
 
 const SECOND: TimeDelta = TimeDelta::seconds(1);
 /// How late a run may start under `missed-runs: skip` without a starting deadline. It covers a failover.
@@ -31,7 +31,7 @@ const REPLACEMENT_MARGIN_S: u32 = 300;
 
 /// The scheduled runs of one CronJob as of the time `now`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct PendingRuns {
+pub struct PendingRuns {
     times: Times,
     /// The time zone for a schedule that has none.
     local: Zone,
@@ -80,6 +80,12 @@ impl PendingRuns {
     pub(crate) fn without_policy(times: Times, cronjob: &CronJob, local: Zone, now: WallTime) -> Self {
         Self::new(times, cronjob.creation_time, cronjob.spec.starting_deadline_s, local, now)
             .after_run(cronjob.status.last_schedule_time)
+    }
+
+    /// Like [`Self::without_policy`], for the schedule as the upstream controllers parse it.
+    pub fn of_spec(cronjob: &CronJob, local: Zone, now: WallTime) -> Result<Self, ParseError> {
+        let schedule = Schedule::parse(&effective_schedule(&cronjob.spec, local))?;
+        Ok(Self::without_policy(Times::Upstream(schedule), cronjob, local, now))
     }
 
     pub(crate) fn new(
@@ -301,12 +307,12 @@ impl PendingRuns {
     }
 
     /// The newest of the pending runs within the starting deadline, and their number.
-    pub(crate) fn due(&self) -> Result<Missed, NeverTwice> {
+    pub fn due(&self) -> Result<Missed, NeverTwice> {
         self.pending(self.window())
     }
 
     /// The newest of the pending runs after `since`, and their number. The starting deadline is not considered.
-    pub(crate) fn pending(&self, since: Option<WallTime>) -> Result<Missed, NeverTwice> {
+    pub fn pending(&self, since: Option<WallTime>) -> Result<Missed, NeverTwice> {
         let missed = self.times.missed(self.since(since), self.horizon, self.local)?;
         Ok(match self.kept_after(since).filter(|_| missed.newest.is_none()) {
             Some(kept) => Missed { newest: Some(kept), count: MissedCount::Exactly(1), ..missed },
@@ -335,7 +341,7 @@ impl PendingRuns {
     }
 
     /// Runs scheduled up to this time are past their starting deadline. `None` if there is no deadline.
-    pub(crate) fn window(&self) -> Option<WallTime> {
+    pub fn window(&self) -> Option<WallTime> {
         self.window
     }
 
@@ -361,7 +367,7 @@ impl PendingRuns {
     }
 
     /// The start time of [`Self::next_scheduled`], which is when the CronJob must be reconciled again.
-    pub(crate) fn next_due(&self) -> Option<WallTime> {
+    pub fn next_due(&self) -> Option<WallTime> {
         Some(self.start_time(self.next_scheduled()?))
     }
 
@@ -400,7 +406,7 @@ impl PendingRuns {
     }
 
     /// The time after which runs can be pending: the latest of the anchor, `window` and the floor.
-    pub(crate) fn since(&self, window: Option<WallTime>) -> WallTime {
+    pub fn since(&self, window: Option<WallTime>) -> WallTime {
         window.max(self.floor).filter(|bound| *bound > self.anchor()).map_or(self.anchor(), |bound| self.align(bound))
     }
 

@@ -5,8 +5,8 @@
 use std::borrow::Cow;
 
 use super::{CronJobObject, NEEDS_ADOPTION, PREFIX, Times, stable_hash};
-use crate::model::{CronJobSpec, WallTime};
-use crate::schedule::{Hint, ParseError, Schedule, Zone, ZoneError, next_start};
+use crate::model::CronJobSpec;
+use crate::schedule::{Hint, ParseError, Schedule, Zone, ZoneError};
 
 /// Why a CronJob has no scheduled times. Each `source` displays the same message as the upstream controllers.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -51,24 +51,6 @@ pub fn effective_schedule(spec: &CronJobSpec, local: Zone) -> Cow<'_, str> {
         }
         _ => Cow::Borrowed(&spec.schedule),
     }
-}
-
-/// Whether both specs have the same scheduled times, however they are written. It is false if either is invalid.
-pub(crate) fn are_due_alike(one: &CronJobSpec, other: &CronJobSpec, local: Zone) -> bool {
-    let (one, other) = (schedule_of(one, local), schedule_of(other, local));
-    one.zip(other).is_some_and(|(one, other)| one.is_due_like(&other, local))
-}
-
-/// The compiled schedule, or `None` if the schedule or the time zone is invalid.
-fn schedule_of(spec: &CronJobSpec, local: Zone) -> Option<Schedule> {
-    load_zone(spec.time_zone.as_deref(), local).ok()?;
-    Schedule::parse(&effective_schedule(spec, local)).ok()
-}
-
-/// Whether the schedule and the time zone of `spec` are valid and have a scheduled time after `now`. `local` is the
-/// default time zone.
-pub fn can_run(spec: &CronJobSpec, local: Zone, now: WallTime) -> bool {
-    schedule_of(spec, local).is_some_and(|schedule| next_start(&schedule, local, now).is_some())
 }
 
 /// The scheduled times of `cronjob`, with the annotations `schedules` and `dst` applied.

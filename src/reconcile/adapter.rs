@@ -25,7 +25,7 @@ impl<'a> Step<'a> {
         memory: &'a mut Memory,
         now: WallTime,
     ) -> Self {
-        // The caller decides whether to read the CronJob after a conflict; see `Memory::on_read`.
+        // After a conflict, the caller's watch delivers the newer CronJob.
         memory.conflicted = None;
         let cronjob = Arc::new(CronJobObject::plain(cronjob));
         Self(Reconcile::begin(settings, Context::default(), cronjob, cache, memory, now))
@@ -40,30 +40,9 @@ impl<'a> Step<'a> {
         }
     }
 
-    /// Passes in the current time, which limits how long the reconcile goes on deleting Jobs beyond the history limits
-    /// (rule `history-in-portions`). If it is never called, a reconcile deletes at most one batch.
-    pub fn tell_time(&mut self, time: WallTime) {
-        self.0.set_time(time);
-    }
-
-    /// The copy of the CronJob that is being reconciled.
-    pub fn base(&self) -> &CronJob {
-        self.0.base()
-    }
-
-    /// Whether `concurrencyPolicy: Forbid` made the run scheduled at `at` wait.
-    pub fn was_held_back(&self, at: WallTime) -> bool {
-        self.0.was_held_back(at)
-    }
-
     /// Takes the events so far, so that they can be emitted before the reconcile ends.
     pub fn take_events(&mut self) -> Vec<EventContent> {
         self.0.take_events()
-    }
-
-    /// The scheduled time of the newest run that is known to have started.
-    pub fn started(&self) -> Option<WallTime> {
-        self.0.started()
     }
 
     /// The scheduled time for which this reconcile may still create a Job.

@@ -77,7 +77,7 @@ fn miss_speaks_again_after_a_change_of_leader_and_is_counted_once() {
         let mut scenario = Scenario::new(flavor, 61);
         scenario.cronjob.spec.starting_deadline_s = Some(30);
         scenario.memory.ensure_uid(&scenario.cronjob.uid);
-        scenario.memory.on_counted_before(at(60));
+        scenario.memory.runs.on_failover(at(60));
         let result = scenario.reconcile();
         assert_eq!(result.reasons(), ["MissSchedule"]);
         assert_eq!((result.outcome.results.len(), result.outcome.missed), (0, None));

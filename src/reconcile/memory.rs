@@ -42,19 +42,8 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// The schedule or time zone was edited at `at`: no scheduled time up to then starts (rule `edit-floor`).
-    pub fn set_floor(&mut self, at: WallTime) {
-        self.set_cutoff(Some(Cutoff { at, pending: None }));
-    }
-
     pub(crate) fn set_cutoff(&mut self, cutoff: Option<Cutoff>) {
         self.schedule = ScheduleState::with_cutoff(cutoff);
-    }
-
-    /// Marks the run scheduled at `at` as unconfirmed: it may have a Job that the status does not record. That Job is
-    /// looked up before another run starts.
-    pub fn doubt(&mut self, at: WallTime) {
-        self.runs.apply(at, Observation::Unconfirmed);
     }
 
     /// The newest run that is known to have started. It is in the future if the clock has gone back since.
@@ -68,29 +57,17 @@ impl Memory {
     }
 
     /// Records that the CronJob `known` no longer exists on the API server.
-    pub fn on_gone(&mut self, known: &CronJob, now: WallTime) {
+    pub(super) fn on_gone(&mut self, known: &CronJob, now: WallTime) {
         self.ensure_uid(&known.uid);
         self.writes.on_cronjob_deleted(known, now);
     }
 
     /// Resets the state if it belongs to an earlier CronJob with the same name and another uid.
-    pub fn ensure_uid(&mut self, uid: &Uid) {
+    pub(super) fn ensure_uid(&mut self, uid: &Uid) {
         if self.uid != *uid {
             let schedule = ScheduleState::with_cutoff(self.schedule.cutoff());
             *self = Self { uid: uid.clone(), schedule, ..Self::default() };
         }
-    }
-
-    /// Records that a GET returned `live` while the cache shows `cached`. `live` is used until the cache catches up.
-    pub fn on_read(&mut self, cached: &Arc<CronJob>, live: Arc<CronJob>, now: WallTime) {
-        self.ensure_uid(&cached.uid);
-        self.on_live(cached, Arc::new(CronJobObject::plain(live)), now);
-    }
-
-    /// Records that the deadline of the runs up to `at` passed under the previous leader, which has counted them as
-    /// missed.
-    pub fn on_counted_before(&mut self, at: WallTime) {
-        self.runs.on_failover(at);
     }
 
     /// Records that a GET returned `live`. Its last run is remembered as started, however stale the cache is.

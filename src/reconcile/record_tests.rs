@@ -7,11 +7,10 @@
 //!
 //! `at(n)` is `n` minutes after 10:00, and the CronJob runs at every full hour.
 
-use std::sync::Arc;
-
 use chrono::TimeDelta;
 
 use super::fixtures::{Scenario, at, child_of, failure, finished, reference, run};
+use super::ledger::Observation;
 use super::rule_tests::{BOTH, creates, creation};
 use crate::model::{ApiFailure, Finish, Flavor, Job, ObjectKey, Policy};
 
@@ -304,9 +303,8 @@ fn own_run_readopted_with_the_exact_scheduled_time_of_its_job() {
         let mut scenario = Scenario::new(flavor, 1);
         (scenario.cronjob.spec.schedule, scenario.cronjob.spec.policy) = ("@every 30s".into(), Policy::Forbid);
         let second = at(0) + TimeDelta::seconds(30);
-        let live = Arc::new(scenario.cronjob.clone());
-        scenario.memory.on_read(&live, live.clone(), at(1));
-        scenario.memory.doubt(at(0));
+        scenario.memory.ensure_uid(&scenario.cronjob.uid);
+        scenario.memory.runs.apply(at(0), Observation::Unconfirmed);
         scenario.server = Some(vec![Job { scheduled_time: Some(second), ..run(flavor, 0) }]);
         assert_eq!(scenario.reconcile().written.unwrap().last_schedule_time, Some(second));
     }

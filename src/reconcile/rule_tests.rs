@@ -12,7 +12,7 @@ use super::memory::Memory;
 use super::watch::on_name_freed;
 use super::{Settings, Step};
 use crate::model::{
-    ApiFailure, CronJob, CronJobStatus, Finish, Flavor, Job, ObjectKey, OwnerReference, Policy, RunResult,
+    ApiFailure, CronJob, CronJobStatus, Cutoff, Finish, Flavor, Job, ObjectKey, OwnerReference, Policy, RunResult,
 };
 use crate::schedule::{MissedCount, Zone};
 
@@ -98,9 +98,7 @@ fn freed_name_wakes() {
     for flavor in BOTH {
         let run = run(flavor, 0);
         let enqueues = |job: &Job, uid: Option<&'static str>| {
-            !on_name_freed(flavor, job, &|key| uid.filter(|_| *key == cronjob().key).map(Into::into))
-                .operations
-                .is_empty()
+            on_name_freed(flavor, job, &|key| uid.filter(|_| *key == cronjob().key).map(Into::into)).is_some()
         };
         assert!(enqueues(&run, Some("recreated")), "its owner was an earlier one");
         assert!(enqueues(&Job { controller: None, scheduled_time: None, ..run.clone() }, Some("cj-uid")));
@@ -428,7 +426,7 @@ fn edit_floor() {
         // At 16:34 the schedule is changed to one that would have fired at 16:33.
         let mut scenario = Scenario::new(flavor, 395);
         scenario.cronjob.spec.schedule = "33 16 * * *".into();
-        scenario.memory.set_floor(at(394));
+        scenario.memory.set_cutoff(Some(Cutoff { at: at(394), pending: None }));
         let result = scenario.reconcile();
         assert_eq!(creates(&result.calls).len(), 0);
         assert_eq!(result.outcome.next_due, Some(at(393 + 24 * 60)));

@@ -1,13 +1,26 @@
-//! The named deviations of the CronJob controller from the upstream controllers. Each has a row in `docs/parity.md` and
-//! a test of the same name.
-//!
-//! [`Rule`] is public and exhaustive, so the rules about run history, finalizers, marked mode and policies have no
-//! variant. Their tests are in `tests/controllers/controller`. Nor do `deleting-job-left`, tested in `rule_tests.rs`,
-//! and `event-budget`, tested in `cluster/events`.
-//!
-//! Each entry below has the variant, the rule's name and the variant's documentation.
+//! The named deviations from the upstream controllers that shadow mode and the recorded upstream decisions can show.
+//! `docs/parity.md` lists all deviations, and each has a test of the same name.
 
-use crate::model::named_rules;
+/// Defines an enum `Rule`. Each rule has a variant, a name for documentation and tests, and a one-line description.
+macro_rules! named_rules {
+    ($($variant:ident $name:literal $statement:literal)*) => {
+        /// A named, intended deviation from the upstream controllers.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum Rule {
+            $(#[doc = $statement] $variant,)*
+        }
+
+        impl Rule {
+            /// All rules; `docs/parity.md` describes them.
+            pub const ALL: &'static [Self] = &[$(Self::$variant),*];
+
+            /// The name that documentation and tests use.
+            pub fn name(self) -> &'static str {
+                match self { $(Self::$variant => $name,)* }
+            }
+        }
+    };
+}
 
 named_rules! {
     ExactNewest "exact-newest"
@@ -91,24 +104,4 @@ named_rules! {
     NeverAsleep "never-asleep"
         "Whatever the result of a reconcile, it includes the next scheduled time, so that the caller can requeue the \
          CronJob."
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const TESTS: &str = concat!(
-        include_str!("rule_tests.rs"),
-        include_str!("deadline_tests.rs"),
-        include_str!("record_tests.rs"),
-        include_str!("guard_tests.rs")
-    );
-
-    #[test]
-    fn every_rule_has_its_test() {
-        for rule in Rule::ALL {
-            let test = format!("fn {}()", rule.name().replace('-', "_"));
-            assert!(TESTS.contains(&test), "no test for {}", rule.name());
-        }
-    }
 }

@@ -57,7 +57,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-pub use self::deletion_budget::PORTION;
+pub(crate) use self::deletion_budget::PORTION;
 pub(crate) use self::driver::Reconcile;
 pub(crate) use self::history_handle::HistoryHandle;
 pub(super) use self::lapse::Attendance;

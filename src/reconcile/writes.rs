@@ -16,7 +16,7 @@ use crate::model::{CronJob, CronJobStatus, Job, ObjectKey, Uid, WallTime, compar
 use crate::plan::CronJobObject;
 
 /// How long a pending write overrides a cache that does not show it.
-pub const BELIEVED_FOR: TimeDelta = TimeDelta::minutes(10);
+pub(super) const BELIEVED_FOR: TimeDelta = TimeDelta::minutes(10);
 
 /// How many created Jobs are remembered at most. Normally the watch shows each within milliseconds.
 const MAX_CREATED: usize = 16;

@@ -19,14 +19,14 @@ use super::zone::{IrregularChange, Table};
 use super::{Schedule, Timing, Zone};
 
 /// Missed scheduled times are counted exactly up to this number.
-pub const COUNTED: u32 = 100;
+pub(crate) const COUNTED: u32 = 100;
 
 /// The upstream controllers emit a warning if they estimate more missed times than this.
 const MANY: i64 = 100;
 /// The largest whole number of seconds in Go's `Duration`, which has 63 bits of nanoseconds. In the upstream
 /// controllers, the difference of two times saturates at this value, and converting more seconds to a `Duration`
 /// overflows.
-pub const GO_DURATION_MAX_S: i64 = 9_223_372_036;
+pub(crate) const GO_DURATION_MAX_S: i64 = 9_223_372_036;
 /// How many times [`next_start`] retries, each time a minute later. [`Schedule::next`] has not been seen to be stuck
 /// for as long as an hour, and no clock change is by more than a day.
 const STUCK_MINUTES: i64 = 26 * 60;

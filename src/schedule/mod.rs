@@ -37,7 +37,7 @@ mod error;
 mod field;
 mod fields;
 mod hint;
-pub mod missed;
+mod missed;
 #[cfg(test)]
 mod oracle;
 mod parse;
@@ -51,16 +51,21 @@ mod zone;
 
 use chrono::{DateTime, Utc};
 
-pub use describe::describe;
 pub(crate) use duration::parse_duration_ns;
 pub use error::{DurationError, FieldError, ParseError, ZoneError};
 pub(crate) use field::{FIELDS, STAR, is_frequent, parse_field};
 pub use fields::Fields;
 pub(crate) use hint::Hint;
-pub use missed::{COUNTED, GO_DURATION_MAX_S, Missed, MissedCount, MissedKind, NeverTwice, missed_since, next_start};
+pub(crate) use missed::{COUNTED, GO_DURATION_MAX_S};
+pub use missed::{Missed, MissedCount, MissedKind, NeverTwice, missed_since, next_start};
 pub(crate) use parse::descriptor_fields;
-pub use quote::quote;
-pub use zone::{TZDB_VERSION, Zone};
+pub(crate) use zone::TZDB_VERSION;
+pub use zone::Zone;
+
+for_tests! {
+    use describe::describe;
+    use quote::quote;
+}
 
 /// A compiled schedule.
 #[derive(Clone, Copy, Debug)]

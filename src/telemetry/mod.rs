@@ -30,7 +30,7 @@ mod routes;
 mod runs;
 
 pub use self::jobs::JobMetrics;
-pub use crate::model::InvalidReason;
+pub(crate) use crate::model::InvalidReason;
 pub use access::{Access, Question, Reviewer, User, Verdict};
 pub use certificate::{Certificate, CertificateError, CertificateSource};
 pub use controller::{Breach, CROWD, ControllerMetrics, CronMetrics};

@@ -68,7 +68,7 @@ impl<K: QueueKey + Send> RateLimiter<K> for ItemExponential<K> {
 /// One token bucket for all keys, like client-go's `BucketRateLimiter`. Each call reserves a token, even from an empty
 /// bucket, and returns the time until that token is available. In a burst, each delay is therefore longer than the
 /// previous one.
-pub struct ReservingBucket {
+pub(super) struct ReservingBucket {
     /// The time to refill one token.
     per_token: Duration,
     /// The time to refill an empty bucket.
@@ -80,7 +80,7 @@ pub struct ReservingBucket {
 
 impl ReservingBucket {
     /// A full bucket of `burst` tokens that refills at `per_second` tokens a second. A rate of 0 counts as 1.
-    pub fn new(per_second: u32, burst: u32) -> Self {
+    pub(super) fn new(per_second: u32, burst: u32) -> Self {
         let per_token = Duration::from_secs(1) / per_second.max(1);
         Self { per_token, per_burst: per_token.saturating_mul(burst), full_at: Duration::ZERO }
     }
@@ -104,13 +104,13 @@ impl<K> RateLimiter<K> for ReservingBucket {
 }
 
 /// Calls all its member limiters for each failure, and returns the longest delay.
-pub struct MaxOf<K> {
+pub(super) struct MaxOf<K> {
     members: Vec<Box<dyn RateLimiter<K>>>,
 }
 
 impl<K> MaxOf<K> {
     /// Combines `members`. Without members, the delay is zero.
-    pub fn new(members: Vec<Box<dyn RateLimiter<K>>>) -> Self {
+    pub(super) fn new(members: Vec<Box<dyn RateLimiter<K>>>) -> Self {
         Self { members }
     }
 }
@@ -135,14 +135,14 @@ impl<K> RateLimiter<K> for MaxOf<K> {
 
 /// Shortens each delay of another limiter by a random amount of up to half, so that keys that failed together are not
 /// retried together.
-pub struct Jittered<L> {
+pub(super) struct Jittered<L> {
     inner: L,
     rng: StdRng,
 }
 
 impl<L> Jittered<L> {
     /// Adds jitter to `inner`, with random numbers from `seed`.
-    pub fn new(inner: L, seed: u64) -> Self {
+    pub(super) fn new(inner: L, seed: u64) -> Self {
         Self { inner, rng: StdRng::seed_from_u64(seed) }
     }
 }

@@ -58,9 +58,13 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use limiter::{ItemExponential, Jittered, MaxOf, RateLimiter, RateLimiterConfig, ReservingBucket};
+pub use limiter::{RateLimiter, RateLimiterConfig};
 pub use metrics::{Metrics, QueueMetrics};
 pub use queue::{Counts, Guard, Options, Queue, QueueKey};
+
+for_tests! {
+    use limiter::ItemExponential;
+}
 
 /// The priority of a key. Workers get `Listed` keys only when no `Due` key is ready for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 mod cluster;
+#[path = "../support/connect.rs"]
+mod connect;
 #[cfg(feature = "sandbox")]
 mod corpus;
 mod decisions;

@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use cronjob_controller::api;
 use cronjob_controller::model::{Flavor, Job, ObjectKey, Uid, job_name};
-use cronjob_controller::reconcile::{
-    Call, JobCache, Memory, Next, Rule, Settings, Step, Timetable, WAKE_DELAY, effective_schedule,
-};
+use cronjob_controller::plan::{PendingRuns, effective_schedule};
+use cronjob_controller::reconcile::{Call, JobCache, Memory, Next, Rule, Settings, Step, WAKE_DELAY};
 use cronjob_controller::schedule::{Missed, MissedKind, NeverTwice, Schedule, Zone};
 use serde::Deserialize;
 use serde_json::json;
@@ -116,7 +115,7 @@ impl Results {
         }
     }
 
-    fn ours(timetable: &Timetable, now: Time) -> Self {
+    fn ours(pending_runs: &PendingRuns, now: Time) -> Self {
         let found = |since: Time, missed: Result<Missed, NeverTwice>| match missed {
             Ok(missed) => {
                 let kind = match missed.kind {
@@ -129,9 +128,9 @@ impl Results {
             Err(never) => Err(never.to_string()),
         };
         Self {
-            pending: found(timetable.since(None), timetable.pending(None)),
-            due: found(timetable.since(timetable.window()), timetable.due()),
-            delay_ms: timetable.next_due().map(|due| (due + WAKE_DELAY - now).num_milliseconds()),
+            pending: found(pending_runs.since(None), pending_runs.pending(None)),
+            due: found(pending_runs.since(pending_runs.window()), pending_runs.due()),
+            delay_ms: pending_runs.next_due().map(|due| (due + WAKE_DELAY - now).num_milliseconds()),
         }
     }
 }
@@ -188,7 +187,7 @@ impl Vector {
     fn is_outdated(&self) -> bool {
         let anchor = self.last_schedule_time.unwrap_or(self.creation_timestamp);
         is_outdated(&self.expect.effective_schedule, self.local(), Some(anchor), self.now)
-            && Timetable::new(&self.cronjob(), self.last_schedule_time, self.local(), None, self.now)
+            && PendingRuns::of_spec(&self.cronjob(), self.local(), self.now)
                 .is_ok_and(|ours| Results::ours(&ours, self.now) == self.oracle(&Rule::ALL.iter().copied().collect()))
     }
 
@@ -207,10 +206,10 @@ impl Vector {
             effective_schedule(&cronjob.spec, self.local()).into(),
             expect.effective_schedule.clone(),
         );
-        let timetable = Timetable::new(&cronjob, cronjob.status.last_schedule_time, self.local(), None, self.now);
-        let error = timetable.as_ref().err().map(ToString::to_string);
+        let pending_runs = PendingRuns::of_spec(&cronjob, self.local(), self.now);
+        let error = pending_runs.as_ref().err().map(ToString::to_string);
         compare("parseError", format!("{error:?}"), format!("{:?}", expect.parse_error));
-        let Ok(timetable) = timetable else { return (wrong, Vec::new()) };
+        let Ok(pending_runs) = pending_runs else { return (wrong, Vec::new()) };
         let parsed = Schedule::parse(&expect.effective_schedule).unwrap();
         compare(
             "nextAfterNow",
@@ -225,7 +224,7 @@ impl Vector {
             format!("{:?}", Some(&theirs)),
             format!("{:?}", Results::recorded(expect).as_ref()),
         );
-        compare("ours", format!("{:?}", Results::ours(&timetable, self.now)), format!("{wanted:?}"));
+        compare("ours", format!("{:?}", Results::ours(&pending_runs, self.now)), format!("{wanted:?}"));
         let mut touching: Vec<Rule> = if theirs == wanted {
             Vec::new()
         } else {

@@ -142,3 +142,23 @@ fn files(folder: &str, extension: &str) -> Vec<String> {
     let wanted = paths.iter().filter(|path| path.extension().is_some_and(|found| found == extension));
     wanted.map(|path| format!("{folder}/{}", path.file_name().unwrap().to_str().unwrap())).collect()
 }
+
+#[test]
+fn each_named_rule_has_a_test() {
+    let files = ["src", "tests"].into_iter().flat_map(|folder| walkdir::WalkDir::new(root().join(folder)));
+    let paths =
+        files.map(|file| file.unwrap().into_path()).filter(|path| path.extension().is_some_and(|it| it == "rs"));
+    let sources = paths.map(|path| fs::read_to_string(path).unwrap());
+    let tests: Vec<String> =
+        sources.filter(|text| text.contains("#[test]") || text.contains("#[tokio::test")).collect();
+    let parity = fs::read_to_string(root().join("docs/parity.md")).unwrap();
+    let rules: Vec<&str> =
+        parity.lines().filter_map(|line| Some(line.strip_prefix("| `")?.split_once("` |")?.0)).collect();
+    assert!(rules.len() > 80, "{rules:?}");
+    for rule in rules {
+        let (function, citation) = (format!("fn {}", rule.replace('-', "_")), format!("`{rule}`"));
+        let is_subject = |line: &str| line.starts_with("//!") && line.contains(&citation);
+        let has_test = |text: &String| text.contains(&function) || text.lines().any(is_subject);
+        assert!(tests.iter().any(has_test), "no test and no file of tests is named after {rule}");
+    }
+}

@@ -26,7 +26,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
-use cronjob_controller::controllers::{CronJobScope, Options, Registration, RunOptions};
+use cronjob_controller::controllers::{CronJobScope, Options, Registration};
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
@@ -55,12 +55,10 @@ impl Subject for CronJobs {
     const COMMAND: &'static str = "cargo test --release --test simulation -- --ignored --nocapture";
 
     fn setting(seed: u64) -> Setting {
-        let mut run_options = RunOptions::default();
-        run_options.scope = if policies::is_marked(seed) { CronJobScope::Marked } else { CronJobScope::All };
+        let scope = if policies::is_marked(seed) { CronJobScope::Marked } else { CronJobScope::All };
         Setting {
-            run_options,
             controllers: Registration::by_default(),
-            options: Options::default(),
+            options: Options { scope, ..Options::default() },
             runner: RunnerOptions { spread: Duration::from_secs(2), failure_percent: 10, ..RunnerOptions::default() },
         }
     }

@@ -3,6 +3,7 @@
 
 pub(crate) mod binaries;
 mod certificates;
+pub(crate) mod connect;
 pub(crate) mod controlplane;
 pub(crate) mod guardian;
 pub(crate) mod installed;

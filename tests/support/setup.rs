@@ -9,12 +9,7 @@ use cronjob_controller::telemetry::{Health, Registry};
 /// neither an observer nor leader election. The caller assigns the fields that it needs to be different.
 pub(crate) fn default_setup(client: kube::Client, clock: Clock, seed: u64) -> Setup {
     Setup {
-        clients: Clients {
-            requests: client.clone(),
-            watches: client.clone().into(),
-            leases: client,
-            host: "sandbox".into(),
-        },
+        clients: Clients::in_process(client, "sandbox".into()),
         client_options: ApiClientOptions::default(),
         clock,
         seed,

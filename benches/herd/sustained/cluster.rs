@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use cronjob_controller::cluster::{Clients, Timing, clients, load_config};
+use cronjob_controller::cluster::Clients;
 use cronjob_controller::model::WallTime;
 use futures::FutureExt;
 use http::Method;
@@ -89,7 +89,7 @@ impl Cluster {
 
     /// New connections of an administrator, whom API Priority and Fairness exempts.
     pub(super) async fn clients(&self) -> anyhow::Result<Clients> {
-        Ok(clients(load_config(Some(&self.plane.admin_kubeconfig())).await?, Timing::default())?)
+        Ok(crate::support::connect::clients_of(&self.plane.admin_kubeconfig()).await?)
     }
 
     fn spawn(&mut self, name: &str, command: &mut Command) {

@@ -16,9 +16,9 @@ use super::environment::Environment;
 use super::fields::find;
 use super::notifications::Notifications;
 use super::{ConfigIssue, Origin, Setting, read_bytes, read_file, with_likely_fixes};
-use crate::cli::run_flags::RunFlags;
+use crate::cli::run_args::RunArgs;
 use crate::cli::values::Contradiction;
-use crate::cli::{Args, Command as CliCommand, terminal};
+use crate::cli::{Args, terminal};
 use crate::notify::NotificationConfig;
 use crate::telemetry::Flag;
 
@@ -33,19 +33,18 @@ const MODES: [&str; 4] = [
     "The variable CRONJOB_CONTROLLER_CRONJOB_CONTROLLER and the field controllers.cronJobController also set it.",
 ];
 
-/// A parsed command line. For `run`, it includes the values from the file and the environment.
+/// The command line of `run`, with the values from the file and the environment.
 #[derive(Debug)]
-pub(crate) struct Loaded {
-    /// The command and its arguments.
-    pub(crate) args: Args,
-    /// The values of the flags of `run`; empty for other commands.
-    pub(crate) run: ArgMatches,
-    /// The effective value and the source of each flag of `run`, for `/flagz`; empty for other commands.
-    pub(crate) flags: Vec<Flag>,
+pub(in crate::cli) struct Loaded {
+    pub(in crate::cli) args: RunArgs,
+    /// Says which flags have only their default value.
+    pub(in crate::cli) matches: ArgMatches,
+    /// The effective value and the source of each flag, for `/flagz`.
+    pub(in crate::cli) flags: Vec<Flag>,
     /// Warnings about environment variables that match no flag.
-    pub(crate) warnings: Vec<String>,
+    pub(in crate::cli) warnings: Vec<String>,
     /// The section `notifications` of the configuration file.
-    pub(crate) notifications: NotificationConfig,
+    pub(in crate::cli) notifications: NotificationConfig,
 }
 
 /// Why the configuration could not be loaded.
@@ -91,26 +90,14 @@ impl From<clap::Error> for LoadError {
     }
 }
 
-/// Parses a command line, which starts with the program's name. For `run`, it also reads the configuration file and the
+/// Parses a command line of `run`, which starts with the program's name, and reads the configuration file and the
 /// environment.
 ///
 /// # Errors
 /// See [`LoadError`].
-pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loaded, LoadError> {
+pub(in crate::cli) fn load(line: &[OsString], environment: &Environment) -> Result<Loaded, LoadError> {
     let command = Args::command();
-    let first = command.clone().try_get_matches_from(line)?;
-    let Some((RUN, given)) = first.subcommand() else {
-        let args = Args::from_arg_matches(&first)?;
-        #[cfg(feature = "sandbox")]
-        if let CliCommand::Sandbox(sandbox) = &args.command {
-            let issues = conflict_issues(sandbox.controller.contradictions_in_sandbox(), &BTreeMap::new());
-            if !issues.is_empty() {
-                return Err(LoadError::Invalid(issues));
-            }
-        }
-        let (run, flags, warnings, notifications) = Default::default();
-        return Ok(Loaded { args, run, flags, warnings, notifications });
-    };
+    let given = matches_of_run(command.clone(), line)?;
     let mut layers = Layers::new(&command);
     let environment_settings = environment.settings(&layers.run);
     let file_from_environment =
@@ -120,20 +107,26 @@ pub(crate) fn load(line: &[OsString], environment: &Environment) -> Result<Loade
     }
     layers.add(environment_settings);
     let (args, matches) = layers.read(command, line)?;
-    let flags = match matches.subcommand() {
-        Some((RUN, run)) => layers.effective(run),
-        _ => Vec::new(),
-    };
+    let flags = layers.effective(&matches);
     let unknown = environment.unknown(&layers.run);
     let warnings = unknown.iter().map(|name| format!("environment variable {name} does not match any flag")).collect();
-    let run = matches.subcommand_matches(RUN).cloned().unwrap_or_default();
     // `validate` does not check this, because a flag or a variable can add the mode to a file.
-    if let CliCommand::Run(run_args) = &args.command
-        && RunFlags::from_arg_matches(&run)?.lacks_mode(run_args)
-    {
+    if args.lacks_mode() {
         return Err(LoadError::NoMode);
     }
-    Ok(Loaded { args, run, flags, warnings, notifications: layers.notifications.config })
+    Ok(Loaded { args, matches, flags, warnings, notifications: layers.notifications.config })
+}
+
+fn matches_of_run(command: Command, line: &[OsString]) -> Result<ArgMatches, clap::Error> {
+    let (_, matches) = command.try_get_matches_from(line)?.remove_subcommand().unwrap_or_default();
+    Ok(matches)
+}
+
+/// Fails if there are `contradictions` among the flags of a command that reads no file and no variables.
+#[cfg(feature = "sandbox")]
+pub(in crate::cli) fn check_flags(contradictions: Vec<Contradiction>) -> Result<(), LoadError> {
+    let issues = conflict_issues(contradictions, &BTreeMap::new());
+    if issues.is_empty() { Ok(()) } else { Err(LoadError::Invalid(issues)) }
 }
 
 /// Validates the contents of the file at `path` as if `run` had no flags and no environment variables. Returns the
@@ -183,16 +176,13 @@ impl Layers {
     }
 
     /// Parses the command line with the settings as defaults, and checks for conflicts between flags.
-    fn read(&mut self, command: Command, line: &[OsString]) -> Result<(Args, ArgMatches), LoadError> {
+    fn read(&mut self, command: Command, line: &[OsString]) -> Result<(RunArgs, ArgMatches), LoadError> {
         let settings = &self.settings;
         let command = command.mut_subcommand(RUN, |run| run.mut_args(|arg| with_setting_as_default(arg, settings)));
-        let matches = command.try_get_matches_from(line)?;
-        let args = Args::from_arg_matches(&matches)?;
-        if let (CliCommand::Run(run), Some(given)) = (&args.command, matches.subcommand_matches(RUN)) {
-            self.drop_overridden(given);
-            let contradictions = [run.contradictions(), RunFlags::from_arg_matches(given)?.contradictions(run)];
-            self.issues.extend(conflict_issues(contradictions.concat(), &self.settings));
-        }
+        let matches = matches_of_run(command, line)?;
+        let args = RunArgs::from_arg_matches(&matches)?;
+        self.drop_overridden(&matches);
+        self.issues.extend(conflict_issues(args.contradictions(), &self.settings));
         // Report the file's errors in the order of their lines.
         self.issues.sort_by_key(|issue| issue.origin.line());
         if self.issues.is_empty() { Ok((args, matches)) } else { Err(LoadError::Invalid(self.issues.clone())) }

@@ -30,7 +30,9 @@ use clap::{Args, Command, CommandFactory, Subcommand};
 
 pub(crate) use self::environment::Environment;
 use self::fields::{SchemaNode, default_of, find, schema_tree};
-pub(crate) use self::layers::{LoadError, Loaded, load};
+#[cfg(feature = "sandbox")]
+pub(super) use self::layers::check_flags;
+pub(super) use self::layers::{LoadError, Loaded, load};
 use self::notifications::Notifications;
 use self::read::FileError;
 use crate::file::read_regular;
@@ -50,15 +52,15 @@ Examples:
   cronjob-controller run --cronjob-controller=none --config config.yaml
 
 Exit codes of validate: 0 valid, 1 the file or a file of its receivers cannot be used, 2 it is not valid.")]
-pub struct ConfigArgs {
+pub(super) struct ConfigArgs {
     /// What to do.
     #[command(subcommand)]
-    pub command: ConfigCommand,
+    pub(super) command: ConfigCommand,
 }
 
 /// The commands about the configuration file.
 #[derive(Debug, Subcommand)]
-pub enum ConfigCommand {
+pub(super) enum ConfigCommand {
     /// Print a configuration file with the default values.
     PrintDefaults,
     /// Print the JSON Schema of the configuration file.
@@ -153,7 +155,7 @@ impl fmt::Display for ConfigIssue {
 }
 
 /// Runs the `config` command.
-pub fn execute(args: &ConfigArgs) -> ExitCode {
+pub(super) fn execute(args: &ConfigArgs) -> ExitCode {
     match &args.command {
         ConfigCommand::PrintDefaults => print(&defaults(&run_command())),
         ConfigCommand::PrintSchema => print(&format!("{:#}\n", fields::schema(&run_command()))),
@@ -202,6 +204,7 @@ fn print(text: &str) -> ExitCode {
 ///
 /// # Errors
 /// clap rejects the resulting command line, which means that this program's flag definitions are inconsistent.
+#[cfg(feature = "sandbox")]
 pub fn check(path: &Path, bytes: &[u8]) -> anyhow::Result<Vec<String>> {
     match layers::validate(path, bytes) {
         Ok(_) => Ok(Vec::new()),

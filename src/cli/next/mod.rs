@@ -45,7 +45,7 @@ where the file has them, else at --from.
 
 Exits with code 2 if a schedule, a zone or a file is not valid; the message is that of the
 controllers' events.")]
-pub struct NextArgs {
+pub(super) struct NextArgs {
     /// Name of a CronJob in the cluster.
     #[arg(conflicts_with_all = ["all_namespaces", "recursive"])]
     name: Option<String>,
@@ -126,7 +126,7 @@ impl NextArgs {
 }
 
 /// Runs `next`. It prints the forecasts to standard output, and the errors and warnings to standard error.
-pub fn execute(args: &NextArgs) -> ExitCode {
+pub(super) fn execute(args: &NextArgs) -> ExitCode {
     let from = args.after().unwrap_or_else(|| Clock::system().wall());
     match &args.name {
         Some(name) => {

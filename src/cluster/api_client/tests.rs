@@ -26,16 +26,20 @@ fn slow(takes: Duration) -> Reply {
     .boxed()
 }
 
-fn urgency(lane: Lane) -> Urgency {
-    urgency_in("ns", lane)
+fn ticket(lane: Lane) -> Ticket<'static> {
+    ticket_in("ns", lane)
 }
 
-fn urgency_in(namespace: &str, lane: Lane) -> Urgency {
-    Urgency { lane, due: None, tenant: namespace.into() }
+fn ticket_in(namespace: &str, lane: Lane) -> Ticket<'static> {
+    Ticket::new(lane.as_str(), namespace.into(), lane)
 }
 
 fn for_report(namespace: &str) -> Ticket<'static> {
-    Ticket { kind: Some(RequestKind::ReportRead), ..urgency_in(namespace, Lane::Read).into() }
+    Ticket { kind: Some(RequestKind::ReportRead), ..ticket_in(namespace, Lane::Read) }
+}
+
+async fn submit(client: &ApiClient, ticket: Ticket<'_>, request: ApiRequest) -> Result<Bytes, ApiFailure> {
+    client.submit(&ticket, request).await
 }
 
 fn request(method: Method) -> ApiRequest {
@@ -49,7 +53,8 @@ fn gated(server: &Server, lasts: Option<Duration>) -> (ApiClient, Validity) {
     if let Some(lasts) = lasts {
         gate.extend(gate.read_clocks(), lasts);
     }
-    (ApiClient::gated(server.client(), clock, options, RequestMetrics::default(), Some(gate.clone())), gate)
+    let (connection, metrics) = (Connection::default(), RequestMetrics::default());
+    (ApiClient::on_connection(server.client(), connection, clock, options, metrics, Some(gate.clone())), gate)
 }
 
 #[tokio::test(start_paused = true)]
@@ -58,13 +63,13 @@ async fn only_reads_are_sent_while_the_gate_is_closed() {
     server.respond_by_default(|_| reply(200, fixed_body(&["{}"])));
     let (client, gate) = gated(&server, None);
     for method in [Method::POST, Method::PATCH, Method::PUT, Method::DELETE] {
-        let failure = client.send(urgency(Lane::Event), request(method)).await.unwrap_err();
+        let failure = submit(&client, ticket(Lane::Event), request(method)).await.unwrap_err();
         assert!(failure.is_withheld() && !failure.is_ambiguous(), "{failure:?}");
     }
-    assert!(client.send(urgency(Lane::Read), request(Method::GET)).await.is_ok());
+    assert!(submit(&client, ticket(Lane::Read), request(Method::GET)).await.is_ok());
     assert_eq!(server.uris(), ["GET /x"]);
     gate.extend(gate.read_clocks(), Duration::from_secs(1));
-    assert!(client.send(urgency(Lane::Create), request(Method::POST)).await.is_ok());
+    assert!(submit(&client, ticket(Lane::Create), request(Method::POST)).await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
@@ -73,12 +78,12 @@ async fn a_write_is_abandoned_when_the_gate_closes() {
     server.respond_by_default(|_| no_response());
     let (client, _) = gated(&server, Some(Duration::from_secs(7)));
     let begun = Clock::system().mono();
-    let failure = client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err();
+    let failure = submit(&client, ticket(Lane::Create), request(Method::POST)).await.unwrap_err();
     assert!(failure.is_ambiguous(), "{failure:?}");
     assert_eq!(Clock::system().mono() - begun, Duration::from_secs(7));
     assert_eq!(client.inner.metrics.lanes.limit.get(), 64, "a closing gate must not lower the limit");
     // The gate has closed, so the next write is not sent.
-    assert!(client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err().is_withheld());
+    assert!(submit(&client, ticket(Lane::Create), request(Method::POST)).await.unwrap_err().is_withheld());
     assert_eq!(server.requests().len(), 1);
 }
 
@@ -95,7 +100,7 @@ async fn a_slow_write_completes_while_renewals_keep_the_gate_open() {
     };
     tokio::select! {
         biased;
-        response = client.send(urgency(Lane::Create), request(Method::POST)) => assert_eq!(response.unwrap(), "slow"),
+        response = submit(&client, ticket(Lane::Create), request(Method::POST)) => assert_eq!(response.unwrap(), "slow"),
         () = renewals => {}
     }
 }
@@ -105,12 +110,12 @@ async fn a_retry_checks_the_gate_again() {
     let server = Server::default();
     server.respond_once(|_| rejection(429, "TooManyRequests", 7));
     let (client, _) = gated(&server, Some(Duration::from_secs(5)));
-    assert!(client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err().is_withheld());
+    assert!(submit(&client, ticket(Lane::Create), request(Method::POST)).await.unwrap_err().is_withheld());
     assert_eq!(server.requests().len(), 1);
 }
 
 async fn send(server: &Server, method: Method) -> Result<Bytes, ApiFailure> {
-    client(server, ApiClientOptions::default()).send(urgency(Lane::Create), request(method)).await
+    submit(&client(server, ApiClientOptions::default()), ticket(Lane::Create), request(method)).await
 }
 
 #[tokio::test(start_paused = true)]
@@ -183,10 +188,10 @@ async fn a_request_without_a_response_times_out_and_releases_its_slot() {
     let options = ApiClientOptions { concurrency: Concurrency { start: 1, min: 1, max: 1 }, ..Default::default() };
     let client = client(&server, options);
     let begun = Clock::system().mono();
-    let failure = client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err();
+    let failure = submit(&client, ticket(Lane::Create), request(Method::POST)).await.unwrap_err();
     assert!(failure.is_ambiguous());
     assert_eq!(Clock::system().mono() - begun, Duration::from_secs(35));
-    assert_eq!(client.send(urgency(Lane::Event), request(Method::POST)).await.unwrap(), "next");
+    assert_eq!(submit(&client, ticket(Lane::Event), request(Method::POST)).await.unwrap(), "next");
 }
 
 #[tokio::test(start_paused = true)]
@@ -208,7 +213,7 @@ async fn retries_are_counted_and_bounded() {
     }
     let metrics = RequestMetrics::default();
     let client = ApiClient::new(server.client(), Clock::system(), ApiClientOptions::default(), metrics.clone());
-    client.send(urgency(Lane::Create), request(Method::POST)).await.unwrap_err();
+    submit(&client, ticket(Lane::Create), request(Method::POST)).await.unwrap_err();
     assert_eq!((server.requests().len(), metrics.retries(429, &Method::POST)), (11, 10));
 }
 
@@ -237,7 +242,7 @@ async fn a_creation_overtakes_events_that_wait() {
     let call = |lane: Lane| {
         let (client, done) = (&client, &done);
         async move {
-            client.send(urgency(lane), request(Method::POST)).await.unwrap();
+            submit(&client, ticket(lane), request(Method::POST)).await.unwrap();
             done.lock().unwrap().push(lane);
         }
     };
@@ -263,7 +268,7 @@ async fn a_rate_limit_spaces_requests_and_still_lets_the_most_urgent_first() {
     let call = |lane: Lane| {
         let (client, done) = (&client, &done);
         async move {
-            client.send(urgency(lane), request(Method::POST)).await.unwrap();
+            submit(&client, ticket(lane), request(Method::POST)).await.unwrap();
             done.lock().unwrap().push((lane, (Clock::system().mono() - begun).as_millis()));
         }
     };
@@ -284,14 +289,14 @@ async fn under_a_rate_limit_bursts_in_two_namespaces_delay_a_third_by_less_than_
     let options = ApiClientOptions { rate: Some(RateLimit { qps: 20.0, burst: 30 }), ..Default::default() };
     let client = client(&server, options);
     let burst = join_all(
-        (0..2_000).map(|i| client.send(urgency_in(["burst", "other"][i % 2], Lane::Create), request(Method::POST))),
+        (0..2_000).map(|i| submit(&client, ticket_in(["burst", "other"][i % 2], Lane::Create), request(Method::POST))),
     );
     let lone = async {
         for lane in [Lane::Create, Lane::Status, Lane::Create, Lane::Status, Lane::Event] {
             sleep(Duration::from_secs(10)).await;
             assert!(client.inner.metrics.lanes.queued(Lane::Create).get() > 0, "throttled requests count as queued");
             let begun = Clock::system().mono();
-            client.send(urgency_in("lone", lane), request(Method::POST)).await.unwrap();
+            submit(&client, ticket_in("lone", lane), request(Method::POST)).await.unwrap();
             let took = Clock::system().mono() - begun;
             assert!(took < Duration::from_secs(2), "{lane:?}: {took:?}");
         }
@@ -307,7 +312,7 @@ async fn a_slow_server_still_gets_the_full_request_rate() {
     let options = ApiClientOptions { rate: Some(RateLimit { qps: 20.0, burst: 30 }), ..Default::default() };
     let client = client(&server, options);
     let begun = Clock::system().mono();
-    let responses = join_all((0..400).map(|_| client.send(urgency(Lane::Create), request(Method::POST)))).await;
+    let responses = join_all((0..400).map(|_| submit(&client, ticket(Lane::Create), request(Method::POST)))).await;
     assert!(responses.iter().all(Result::is_ok));
     let took = Clock::system().mono() - begun;
     // 30 requests in the initial burst, 370 at 20 per second, and 0.6 s for the last response.
@@ -323,7 +328,7 @@ async fn reads_for_reports_that_wait_behind_their_namespace_delay_no_read_of_ano
     let read = async |namespace: &str| {
         client.submit(&for_report(namespace), request(Method::GET)).await.unwrap();
     };
-    let creates = join_all((0..300).map(|_| client.send(urgency_in("busy", Lane::Create), request(Method::POST))));
+    let creates = join_all((0..300).map(|_| submit(&client, ticket_in("busy", Lane::Create), request(Method::POST))));
     let busy_reads = async {
         sleep(Duration::from_secs(1)).await;
         join_all((0..10).map(|_| read("busy"))).await;
@@ -354,11 +359,11 @@ async fn at_the_overall_limit_a_status_write_yields_to_the_creates_of_the_next_t
     server.respond_by_default(|_| slow(Duration::from_millis(100)));
     let options = ApiClientOptions { concurrency: Concurrency { start: 1, min: 1, max: 1 }, ..Default::default() };
     let client = client(&server, options);
-    let creates = join_all((0..300).map(|_| client.send(urgency(Lane::Create), request(Method::POST))));
+    let creates = join_all((0..300).map(|_| submit(&client, ticket(Lane::Create), request(Method::POST))));
     let status = async {
         sleep(Duration::from_secs(1)).await;
         let begun = Clock::system().mono();
-        client.send(urgency(Lane::Status), request(Method::PATCH)).await.unwrap();
+        submit(&client, ticket(Lane::Status), request(Method::PATCH)).await.unwrap();
         Clock::system().mono() - begun
     };
     let (_, took) = tokio::join!(creates, status);

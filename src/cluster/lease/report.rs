@@ -99,6 +99,7 @@ impl Leadership {
     }
 
     /// Identity of the holder that was seen last; empty when there is none.
+    #[cfg(feature = "sandbox")]
     pub fn holder(&self) -> String {
         self.lock().holder.clone()
     }

@@ -35,7 +35,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kube::Client;
-use serde_json::value::RawValue;
 use tokio::time::Instant;
 
 use self::backoff::Pauses;
@@ -267,25 +266,9 @@ pub struct Reflector<T, S> {
 
 impl<T: Cached, S: Sink<T>> Reflector<T, S> {
     /// Creates a reflector for one collection. `decode` converts an object's JSON to the cached value; note that the
-    /// list items of built-in kinds have no `apiVersion` or `kind`. `client` must have no timeout on response bodies.
+    /// list items of built-in kinds have no `apiVersion` or `kind`. It must reject invalid JSON. `client` must have no timeout on
+    /// response bodies.
     pub fn new<E: Display>(
-        client: Client,
-        clock: Clock,
-        options: ReflectorOptions,
-        decode: impl Fn(&RawValue) -> Result<T, E> + Send + Sync + 'static,
-        sink: S,
-        metrics: &ReflectorMetrics,
-    ) -> Self {
-        let decode = move |text: &str| {
-            let raw = serde_json::from_str(text).map_err(|error| error.to_string())?;
-            decode(raw).map_err(|error| error.to_string())
-        };
-        Self::with_text_decoder(client, clock, options, decode, sink, metrics)
-    }
-
-    /// Like [`Self::new`], but `decode` gets the text without a prior syntax check, which saves a pass over each
-    /// object. It must reject invalid JSON itself.
-    pub(crate) fn with_text_decoder<E: Display>(
         client: Client,
         clock: Clock,
         options: ReflectorOptions,

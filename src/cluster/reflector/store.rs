@@ -100,6 +100,7 @@ impl<T> Store<T> {
     }
 
     /// Whether there are none.
+    #[cfg(feature = "sandbox")]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

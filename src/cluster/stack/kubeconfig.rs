@@ -21,19 +21,19 @@ pub(super) type Variables<'a> = &'a dyn Fn(&str) -> Option<OsString>;
 
 /// How a command selects its cluster. The default behaves like kubectl without flags.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ConfigSource<'a> {
+pub struct ConfigSource<'a> {
     /// The only file to read. Default: the files in `KUBECONFIG`, else `~/.kube/config`.
-    pub(crate) kubeconfig: Option<&'a Path>,
+    pub kubeconfig: Option<&'a Path>,
     /// Overrides `current-context`.
-    pub(crate) context: Option<&'a str>,
+    pub context: Option<&'a str>,
     /// Overrides the context's cluster. With it, no context is required.
-    pub(crate) cluster: Option<&'a str>,
+    pub cluster: Option<&'a str>,
     /// Overrides the context's user.
-    pub(crate) user: Option<&'a str>,
+    pub user: Option<&'a str>,
     /// Overrides the server's address. With it, no kubeconfig is required.
-    pub(crate) server: Option<&'a Uri>,
+    pub server: Option<&'a Uri>,
     /// Try the Pod's service account before the default files, as controllers do. kubectl tries it after them.
-    pub(crate) prefer_service_account: bool,
+    pub prefer_service_account: bool,
 }
 
 impl ConfigSource<'_> {
@@ -41,7 +41,7 @@ impl ConfigSource<'_> {
     ///
     /// # Errors
     /// [`StackError::Kubeconfig`], [`StackError::NoCluster`] or [`StackError::Proxy`].
-    pub(crate) fn load(self) -> Result<Config, StackError> {
+    pub fn load(self) -> Result<Config, StackError> {
         let variables: Variables<'_> = &|name| std::env::var_os(name);
         let home = if cfg!(windows) { windows_home(variables) } else { None };
         self.load_in(variables, home.or_else(std::env::home_dir), Config::incluster().ok())

@@ -21,7 +21,7 @@ use crate::model::WallTime;
 
 /// When a plugin's standard error, which may hold a login prompt, goes to that of this process.
 #[derive(Clone)]
-pub(crate) enum PluginStderr {
+pub enum PluginStderr {
     /// Always, as with kubectl. A device login prints its code there although it reads no input.
     Shown {
         /// Called before each run of the plugin. The terminal is the plugin's until the result is dropped.

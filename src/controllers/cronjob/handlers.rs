@@ -15,9 +15,7 @@ use crate::plan::CronJobObject;
 use crate::reconcile::triggers::{
     lists_disowned, may_wait_for, named_after, needs_relist_check, started_by_another, unrecorded_run,
 };
-use crate::reconcile::{
-    Edit, Operation, Reaction, on_cronjob_updated, on_job_added, on_job_deleted, on_job_updated, on_name_freed,
-};
+use crate::reconcile::{Edit, edit_warning, on_job_updated, on_name_freed, owner_of};
 
 #[derive(Clone)]
 pub(super) struct WatchHandler {
@@ -48,7 +46,7 @@ impl WatchHandler {
                 }
                 let edit = old.and_then(|old| {
                     if is_leader() {
-                        reporter.report_events(&new, &on_cronjob_updated(*settings, &old, &new, clock.wall()).events);
+                        reporter.report_events(&new, edit_warning(*settings, &old, &new).as_slice());
                         if self.shared.role(&old) == Role::Runs {
                             reporter.report_erased_requests(&old, &new);
                         }
@@ -89,23 +87,23 @@ impl WatchHandler {
                 if old.as_ref().is_none_or(|old| old.start_time != new.start_time) {
                     self.shared.monitor_io.pods.queues.add_job(settings.flavor, &new);
                 }
-                let reaction = match old {
+                let keys = match old {
                     None => {
                         if !initial {
                             self.check_creator(&new);
                         }
-                        on_job_added(settings.flavor, &new, &owners)
+                        Vec::from_iter(owner_of(settings.flavor, &new, &owners))
                     }
                     Some(old) => on_job_updated(settings.flavor, &old, &new, &owners),
                 };
-                self.enqueue(reaction, urgency(initial));
+                self.enqueue(keys, urgency(initial));
                 self.enqueue_former_owner(&new, urgency(initial));
                 self.check_finalizer(&new);
             }
             Change::Deleted { last } => {
                 self.remember_deleted(&last);
                 self.enqueue(on_name_freed(settings.flavor, &last, &owners), Wake::Now);
-                self.enqueue(on_job_deleted(settings.flavor, &last, &owners), Wake::Now);
+                self.enqueue(owner_of(settings.flavor, &last, &owners), Wake::Now);
                 self.enqueue_former_owner(&last, Wake::Now);
             }
         }
@@ -190,8 +188,8 @@ impl WatchHandler {
         }
     }
 
-    fn enqueue(&self, reaction: Reaction, wake: Wake) {
-        for Operation::Add(key) | Operation::AddAfter(key, _) in reaction.operations {
+    fn enqueue(&self, cronjobs: impl IntoIterator<Item = ObjectKey>, wake: Wake) {
+        for key in cronjobs {
             self.queue.send(key, Message::Changed(wake));
         }
     }

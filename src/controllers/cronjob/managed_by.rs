@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::controllers::{Options, RunOptions};
+use crate::controllers::Options;
 use crate::model::{Flavor, JobController, NewJob};
 
 #[derive(Clone, Default)]
@@ -18,13 +18,13 @@ pub(in crate::controllers) struct ManagedBy {
 
 impl ManagedBy {
     /// Volcano's Jobs have no `spec.managedBy`, so nothing is set for them.
-    pub(in crate::controllers) fn new(flavor: Flavor, options: &Options, run_options: &RunOptions) -> Self {
+    pub(in crate::controllers) fn new(flavor: Flavor, options: &Options) -> Self {
         if flavor != Flavor::Kubernetes {
             return Self::default();
         }
         let name = options.job_managed_by.clone();
         let is_own = options.mandate.covers_manager(name.as_deref());
-        Self { name, is_own, own_namespace: run_options.own_namespace.clone() }
+        Self { name, is_own, own_namespace: options.own_namespace.clone() }
     }
 
     /// The value to set on `job` if its template has none. `None` leaves the field unset.

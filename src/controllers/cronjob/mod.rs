@@ -53,7 +53,7 @@ use self::shared::Shared;
 use super::calendars::Calendars;
 use super::controller::Controller;
 use super::term::{EngineSetup, Queue, TermQueue};
-use super::{Counts, Deps, Options, Registration};
+use super::{Counts, Deps, Registration};
 use crate::cache::CacheStatus;
 use crate::engine::Wake;
 use crate::model::{Flavor, ObjectKey};
@@ -68,12 +68,12 @@ pub(super) struct CronJobController {
 
 impl CronJobController {
     /// Builds the controller and its three queues without starting them.
-    pub(super) fn new(registration: &Registration, flavor: Flavor, deps: &Deps, options: &Options) -> Self {
+    pub(super) fn new(registration: &Registration, flavor: Flavor, deps: &Deps) -> Self {
         let cronjobs = &deps.caches.cronjobs[flavor as usize];
-        let (selector, local_zone) = (deps.run_options.selector(), options.local_zone);
+        let (selector, local_zone) = (deps.options.selector(), deps.options.local_zone);
         let shared = Arc::new(Shared {
             settings: Settings { flavor, local_zone },
-            options: deps.run_options.clone(),
+            options: deps.options.clone(),
             namespace: deps.namespace.clone(),
             cronjobs: cronjobs.clone(),
             own_cronjobs: OwnCronJobs { cronjobs: cronjobs.clone(), selector, local_zone },
@@ -82,7 +82,7 @@ impl CronJobController {
             created_jobs: deps.created_jobs.clone(),
             backlogs: (flavor == Flavor::Kubernetes).then(|| deps.backlogs.clone()),
             probed: AtomicBool::new(false),
-            calls: Calls::new(deps.api.clone(), flavor, ManagedBy::new(flavor, options, &deps.run_options)),
+            calls: Calls::new(deps.api.clone(), flavor, ManagedBy::new(flavor, &deps.options)),
             permissions: Permissions::new(deps.api.clone(), deps.clock.clone(), flavor, deps.namespace.clone()),
             reporter: Reporter::new(registration, flavor, deps),
             clock: deps.clock.clone(),
@@ -93,7 +93,7 @@ impl CronJobController {
             without_history: DashSet::new(),
         });
         shared.table.add_api(&shared);
-        let mut engine = EngineSetup::new(registration, deps, options);
+        let mut engine = EngineSetup::new(registration, deps);
         let queue =
             TermQueue::new(CronJobs { shared: shared.clone(), failover: FailoverState::default() }, engine.clone());
         engine.name = match flavor {

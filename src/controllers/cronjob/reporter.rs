@@ -32,7 +32,7 @@ pub(super) struct Reporter {
 impl Reporter {
     pub(super) fn new(registration: &Registration, flavor: Flavor, deps: &Deps) -> Self {
         let component = match flavor {
-            _ if deps.run_options.scope != CronJobScope::All => "cronjob-controller.dev/cronjob-controller",
+            _ if deps.options.scope != CronJobScope::All => "cronjob-controller.dev/cronjob-controller",
             Flavor::Kubernetes => "cronjob-controller",
             Flavor::Volcano => "vc-controller-manager",
         };

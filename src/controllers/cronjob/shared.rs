@@ -15,7 +15,7 @@ use super::reporter::Reporter;
 use crate::cache::Cache;
 use crate::clock::Clock;
 use crate::cluster::Leadership;
-use crate::controllers::RunOptions;
+use crate::controllers::Options;
 use crate::controllers::backlogs::Backlogs;
 use crate::controllers::calendars::Calendars;
 use crate::controllers::created_jobs::CreatedJobs;
@@ -28,7 +28,7 @@ use crate::reconcile::finalizer::owner_of;
 /// The caches, clients and settings that the actors and watch handlers of one CronJob controller share.
 pub(super) struct Shared {
     pub(super) settings: Settings,
-    pub(super) options: RunOptions,
+    pub(super) options: Options,
     /// `None` for the whole cluster.
     pub(super) namespace: Option<Arc<str>>,
     pub(super) cronjobs: Cache<CronJobObject>,

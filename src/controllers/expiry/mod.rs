@@ -12,7 +12,7 @@ use super::backlogs::Backlogs;
 use super::controller::Controller;
 use super::job::Calls;
 use super::term::{EngineSetup, Queue, TermQueue, TermReconciler};
-use super::{Counts, Deps, Options, Registration};
+use super::{Counts, Deps, Registration};
 use crate::api::delete_body;
 use crate::cache::{CacheStatus, JobView};
 use crate::clock::Clock;
@@ -170,10 +170,10 @@ pub(super) struct ExpiryController {
 
 impl ExpiryController {
     /// Builds the controller without starting it.
-    pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
+    pub(super) fn new(registration: &Registration, deps: &Deps) -> Self {
         let jobs = deps.caches.batch_jobs();
-        let mut engine = EngineSetup::new(registration, deps, options);
-        engine.concurrency = options.concurrent_job_syncs;
+        let mut engine = EngineSetup::new(registration, deps);
+        engine.concurrency = deps.options.concurrent_job_syncs;
         let expired = ExpiredJobs {
             jobs: jobs.clone(),
             calls: Calls::new(deps.api.clone()),

@@ -31,7 +31,7 @@ use self::reporter::Reporter;
 use self::shared::Shared;
 use super::controller::Controller;
 use super::term::{EngineSetup, Queue, TermQueue};
-use super::{Counts, Deps, Options, Registration};
+use super::{Counts, Deps, Registration};
 use crate::cache::CacheStatus;
 use crate::engine::Wake;
 use crate::workqueue::RateLimiterConfig;
@@ -47,10 +47,10 @@ pub(super) struct JobController {
 
 impl JobController {
     /// Builds the controller and its two queues without starting them.
-    pub(super) fn new(registration: &Registration, deps: &Deps, options: &Options) -> Self {
+    pub(super) fn new(registration: &Registration, deps: &Deps) -> Self {
         let name = registration.name;
         let shared = Arc::new(Shared {
-            job_scope: options.mandate.clone(),
+            job_scope: deps.options.mandate.clone(),
             jobs: deps.caches.batch_jobs(),
             pods: deps.caches.pods(),
             calls: Calls::new(deps.api.clone()),
@@ -60,8 +60,8 @@ impl JobController {
             backlogs: deps.backlogs.clone(),
             scheduler_queue: deps.scheduler_queue.clone(),
         });
-        let mut engine = EngineSetup::new(registration, deps, options);
-        (engine.rate_limiter, engine.concurrency) = (RateLimiterConfig::Job, options.concurrent_job_syncs);
+        let mut engine = EngineSetup::new(registration, deps);
+        (engine.rate_limiter, engine.concurrency) = (RateLimiterConfig::Job, deps.options.concurrent_job_syncs);
         let queue = TermQueue::new(BatchJobs { shared: shared.clone(), failover_at: OnceLock::new() }, engine.clone());
         if let Some(scheduler_queue) = &shared.scheduler_queue {
             let queue = queue.downgrade();

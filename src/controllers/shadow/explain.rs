@@ -11,7 +11,8 @@ use chrono::TimeDelta;
 use super::Jobs;
 use super::plan::{DeviationHints, ShadowPlan};
 use crate::model::{Finish, Flavor, Job, ObjectKey, Policy, WallTime, job_name};
-use crate::reconcile::{Rule, Settings, Timetable, effective_schedule};
+use crate::plan::{PendingRuns, effective_schedule};
+use crate::reconcile::{Rule, Settings};
 use crate::schedule::{GO_DURATION_MAX_S, Schedule, Timing, Zone, next_start};
 
 /// The most iterations of upstream's search for the newest scheduled time that are simulated. A schedule for every
@@ -136,9 +137,10 @@ impl Explainer<'_> {
         let view = &self.plan.before;
         let cronjob = &view.cronjob;
         let before = due - TimeDelta::seconds(1);
-        let (last, local) = (cronjob.status.last_schedule_time, self.settings.local_zone);
-        let pending_runs = Timetable::new(cronjob, last, local, self.last_edit, before).ok();
-        let Some(earlier) = pending_runs.and_then(|pending_runs| pending_runs.due().ok()?.newest) else { return false };
+        let Ok(pending_runs) = PendingRuns::of_spec(cronjob, self.settings.local_zone, before) else { return false };
+        let Some(earlier) = pending_runs.closed(self.last_edit).due().ok().and_then(|due| due.newest) else {
+            return false;
+        };
         let name = job_name(&cronjob.key.name, earlier);
         let taken = self.jobs.get(&ObjectKey::new(cronjob.key.namespace.clone(), &*name));
         taken.is_some_and(|job| {

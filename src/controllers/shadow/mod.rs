@@ -48,7 +48,7 @@ use super::cronjob::{Calls, ManagedBy};
 use super::manager::{LOOP_TIMEOUT, beat};
 use super::namespaces::{instances, warn_of_missing};
 use super::readiness::Readiness;
-use super::{Options, Registration, RunOptions, Serves, Setup};
+use super::{Options, Registration, Serves, Setup};
 use crate::cache::{Cache, CacheSource, CacheStatus, CacheView, Caches, Needs, qualified};
 use crate::clock::Clock;
 use crate::cluster::{ApiClient, ApiClientOptions, ReflectorMetrics, RequestMetrics};
@@ -95,17 +95,6 @@ impl Shadow {
     /// Builds a shadow for each CronJob controller among `controllers`, without starting it. The observer in `setup` is
     /// not used, because shadow mode emits no events.
     pub fn new(setup: Setup, options: Options, controllers: &[&Registration], report: Arc<dyn Report>) -> Self {
-        Self::with_run_options(setup, options, RunOptions::default(), controllers, report)
-    }
-
-    /// Like [`Self::new`], limited to [`RunOptions::namespaces`].
-    pub(crate) fn with_run_options(
-        setup: Setup,
-        options: Options,
-        run_options: RunOptions,
-        controllers: &[&Registration],
-        report: Arc<dyn Report>,
-    ) -> Self {
         let Setup { clients, client_options, clock, seed, registry, health, .. } = setup;
         let client_options = ApiClientOptions { host: clients.host, ..client_options };
         let requests = registry.register(RequestMetrics::register);
@@ -118,7 +107,7 @@ impl Shadow {
         let names = controllers.iter().map(|registration| registration.name);
         let tally = Tally::new(shadow_metrics, report, names, clock.wall());
         let open = Arc::new(AtomicUsize::new(0));
-        let (watches, namespaces) = (clients.watches, run_options.namespaces);
+        let (watches, namespaces) = (clients.watches, options.namespaces.clone());
         let scope = |(index, (namespace, seed))| CacheSource {
             client: watches.of_scope(index).client.clone(),
             connection: watches.of_scope(index).connection.clone(),

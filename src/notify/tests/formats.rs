@@ -176,13 +176,19 @@ async fn a_test_message_is_one_attempt_and_its_response_is_safe_to_print() {
     let rig = Rig::new(value);
     rig.reply(|_| Some(Ok(Response::new(500, "\u{1b}[2Jno"))));
     for receiver in ["slack", "alertmanager", "healthchecks", "cloudevents", "heartbeat"] {
-        assert_eq!(rig.notifier.send_test(receiver, start()).await, Ok(Response::new(500, "\\u001b[2Jno")));
+        assert_eq!(
+            rig.notifier.send_sample(receiver, &Sample::default(), start()).await,
+            Ok(Response::new(500, "\\u001b[2Jno"))
+        );
     }
     let suffixes: Vec<String> = rig.attempts().into_iter().map(|attempt| attempt.request.suffix).collect();
     assert_eq!(suffixes, ["", "/api/v2/alerts", "/cronjob-controller-test/log?create=1", "", ""]);
     rig.reply(|_| None);
-    assert_eq!(rig.notifier.send_test("slack", start()).await, Err(DeliveryError::Timeout));
-    assert_eq!(rig.notifier.send_test("x", start()).await, Err(DeliveryError::UnknownReceiver("x".into())));
+    assert_eq!(rig.notifier.send_sample("slack", &Sample::default(), start()).await, Err(DeliveryError::Timeout));
+    assert_eq!(
+        rig.notifier.send_sample("x", &Sample::default(), start()).await,
+        Err(DeliveryError::UnknownReceiver("x".into()))
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -118,7 +118,7 @@ impl Secret {
 }
 
 async fn send_test(rig: &Rig) -> Result<Response, DeliveryError> {
-    rig.notifier.send_test("team", rig.clock.wall()).await
+    rig.notifier.send_sample("team", &Sample::default(), rig.clock.wall()).await
 }
 
 /// Delivers one notification to a server with this script. Returns the number of requests, the result of `Rig::counts`,

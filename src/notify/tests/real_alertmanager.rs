@@ -48,12 +48,16 @@ async fn an_alert_fires_with_its_cause_and_the_next_leader_resolves_it() {
     .await;
 
     let leader = folder.rig("alertmanager", &["url"]);
-    assert_eq!(leader.notifier.send_test("team", leader.clock.wall()).await.unwrap().status, 200);
+    assert_eq!(leader.notifier.send_sample("team", &Sample::default(), leader.clock.wall()).await.unwrap().status, 200);
     eventually("the test alert fires", async || forwarded(&webhook, "CronJobControllerTest", "firing").is_some()).await;
     for url in ODD_LINKS {
         let receiver = json!({"name": "team", "type": "alertmanager", "urlFile": folder.path("url")});
         let rig = Rig::over_http(json!({"receivers": [receiver], "links": [{"name": "runbook", "url": url}]}));
-        assert_eq!(rig.notifier.send_test("team", rig.clock.wall()).await.unwrap().status, 200, "{url}");
+        assert_eq!(
+            rig.notifier.send_sample("team", &Sample::default(), rig.clock.wall()).await.unwrap().status,
+            200,
+            "{url}"
+        );
     }
 
     leader.set_alert("shop/report", Some(Failed));

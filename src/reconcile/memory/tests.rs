@@ -218,7 +218,7 @@ fn an_edit_counts_from_when_it_is_first_seen() {
     let mut memory = memory();
     assert_eq!((follow(&mut memory, "@daily", 1), follow(&mut memory, "0 0 * * *", 2)), (None, None));
     assert_eq!(follow(&mut memory, "@hourly", 3), Some(at(3)));
-    memory.set_floor(at(4));
+    memory.set_cutoff(Some(Cutoff { at: at(4), pending: None }));
     assert_eq!(follow(&mut memory, "@hourly", 6), Some(at(4)));
     assert_eq!(follow(&mut memory, "invalid", 7), Some(at(7)));
 }
@@ -226,10 +226,10 @@ fn an_edit_counts_from_when_it_is_first_seen() {
 #[test]
 fn another_uid_resets_everything_but_the_cutoff() {
     let mut memory = memory();
-    memory.set_floor(at(5));
+    memory.set_cutoff(Some(Cutoff { at: at(5), pending: None }));
     let expected = Memory { uid: "other".into(), ..memory.clone() };
     memory.runs.apply(at(4), Observation::Started { running: false });
-    memory.doubt(at(4));
+    memory.runs.apply(at(4), Observation::Unconfirmed);
     memory.writes.on_deleted(&"j".into());
     memory.ensure_uid(&"other".into());
     assert_eq!(memory, expected);
@@ -238,7 +238,7 @@ fn another_uid_resets_everything_but_the_cutoff() {
 #[test]
 fn a_cutoff_from_a_clock_that_was_ahead_does_not_come_back() {
     let mut memory = Memory::default();
-    memory.set_floor(at(60));
+    memory.set_cutoff(Some(Cutoff { at: at(60), pending: None }));
     assert_eq!((follow(&mut memory, "@daily", 0), follow(&mut memory, "@daily", 61)), (None, None));
 }
 

@@ -13,7 +13,7 @@ use super::{cronjob_of, job_of};
 use crate::model::{EventType, Finish, Job, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::call::{Retry, StepError};
-use crate::reconcile::due::CLOCKS_DIFFER_BY;
+use crate::reconcile::margins::CLOCKS_DIFFER_BY;
 use crate::reconcile::memory::Memory;
 use crate::reconcile::request::ReconcileResponse;
 

@@ -15,7 +15,7 @@ use chrono::TimeDelta;
 use crate::model::WallTime;
 
 /// The batch size for deleting Jobs beyond the history limits: the most that one reconcile deletes while a run is due.
-pub const PORTION: usize = 50;
+pub(crate) const PORTION: usize = 50;
 
 /// How long a reconcile may go on deleting beyond one batch, and how long a due run waits for deletions.
 const TIME_BUDGET: TimeDelta = TimeDelta::seconds(1);

@@ -5,7 +5,7 @@ use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outputs::Outputs;
 use crate::plan::PendingRuns;
-use crate::reconcile::due::WAKE_DELAY;
+use crate::reconcile::margins::WAKE_DELAY;
 use crate::reconcile::request::ReconcileReport;
 
 /// Takes the outcome out of `outputs`, and adds the times at which the CronJob needs another reconcile.

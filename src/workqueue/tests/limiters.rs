@@ -1,6 +1,7 @@
 //! Tests of the delays that each rate limiter returns. They include the scenarios of client-go's rate limiter tests.
 
 use super::*;
+use crate::workqueue::limiter::{Jittered, MaxOf, ReservingBucket};
 
 const T0: Duration = Duration::ZERO;
 

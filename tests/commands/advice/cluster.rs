@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use chrono::{SubsecRound, TimeDelta};
 use cronjob_controller::clock::Clock;
-use cronjob_controller::controllers::{CronJobScope, Manager, Observe, Options, Registration, RunOptions};
+use cronjob_controller::controllers::{CronJobScope, Manager, Observe, Options, Registration};
 use cronjob_controller::model::WallTime;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::store::Store;
@@ -184,24 +184,20 @@ impl Cluster {
     }
 
     /// The options of an installation beside the built-in controller.
-    fn installed() -> RunOptions {
-        let mut options = RunOptions::default();
-        (options.scope, options.observe) = (CronJobScope::Marked, Observe::All);
-        options
+    fn installed() -> Options {
+        Options { scope: CronJobScope::Marked, observe: Observe::All, ..Options::default() }
     }
 
     /// Without a run history, this controller stands in for the built-in one.
-    fn built_in() -> RunOptions {
-        let mut options = RunOptions::default();
-        (options.history, options.diagnose, options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
-        options
+    fn built_in() -> Options {
+        Options { history: false, diagnose: false, hold_jobs_below_ttl: Duration::ZERO, ..Options::default() }
     }
 
-    fn start_controller(&self, options: RunOptions, stop: CancellationToken) -> JoinHandle<()> {
+    fn start_controller(&self, options: Options, stop: CancellationToken) -> JoinHandle<()> {
         let setup = default_setup(self.sandbox.client(), self.clock.clone(), 1);
         let mut controllers = Registration::by_default();
         controllers.retain(|controller| controller.answers_to("kubernetes-cronjob"));
-        self.tasks.spawn(Manager::with_run_options(setup, Options::default(), options, &controllers).run(stop))
+        self.tasks.spawn(Manager::new(setup, options, &controllers).run(stop))
     }
 
     pub(super) fn start_scheduling(&mut self) {

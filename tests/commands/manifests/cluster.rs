@@ -1,6 +1,6 @@
 //! Checks the reader, and the expectations of the other tests, against kubectl and a real API server.
 
-use cronjob_controller::cli::manifests;
+use cronjob_controller::manifest::Manifests;
 use serde_json::Value;
 
 use crate::manifests::{accepted, rejected};
@@ -14,7 +14,7 @@ async fn kubectl_reads_the_same_values_and_a_cluster_accepts_the_same_manifests(
     let values = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/commands/manifests/values.yaml");
     let theirs = plane.kubectl_ok(&["label", "--local", "-f", values, "a=b", "-o", "json"]);
     let theirs: Value = serde_json::from_str(&theirs).unwrap();
-    assert_eq!(manifests::read(values.as_ref()).unwrap()[0].object["spec"], theirs["spec"]);
+    assert_eq!(Manifests::read_all(&[values.into()], false).objects[0].value["spec"], theirs["spec"]);
 
     let file = plane.path("manifest.yaml");
     let valid = accepted().into_iter().map(|manifest| (manifest, true));

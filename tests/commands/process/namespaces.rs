@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use cronjob_controller::cluster::{Timing, clients, load_config};
 use http::Method;
 use kube::Client;
 use serde_json::{Value, json};
@@ -99,8 +98,7 @@ async fn installations_divide_a_cluster_and_each_has_its_own_lease() {
     let folder = tempfile::tempdir().unwrap();
     let (_server, kubeconfig) = api_server(folder.path(), &[]);
     let kubeconfig = Path::new(&kubeconfig);
-    let config = load_config(Some(kubeconfig)).await.unwrap();
-    let client = clients(config, Timing::default()).unwrap().requests;
+    let client = crate::support::connect::clients_of(kubeconfig).await.unwrap().requests;
     for namespace in ["unlisted", "a", "b", "c"] {
         populate(&client, namespace).await;
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
-use cronjob_controller::controllers::{CronJobScope, Manager, Options, Registration, RunOptions};
+use cronjob_controller::controllers::{CronJobScope, Manager, Options, Registration};
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::Fault;
 use tokio_util::sync::CancellationToken;
@@ -28,12 +28,11 @@ async fn add_member(cluster: &Cluster, name: &str, policy: &str) {
 }
 
 pub(super) fn start_controller(cluster: &Cluster) {
-    let mut options = RunOptions::default();
-    options.scope = CronJobScope::Marked;
+    let options = Options { scope: CronJobScope::Marked, ..Options::default() };
     let mut controllers = Registration::by_default();
     controllers.retain(|controller| controller.answers_to("kubernetes-cronjob"));
     let setup = default_setup(cluster.sandbox.client(), Clock::system(), 1);
-    let manager = Manager::with_run_options(setup, Options::default(), options, &controllers);
+    let manager = Manager::new(setup, options, &controllers);
     TaskTracker::new().spawn(manager.run(CancellationToken::new()));
 }
 

@@ -9,7 +9,7 @@ use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::reflector::ReflectorHealth;
 use cronjob_controller::cluster::{
     ApiClient, ApiClientOptions, ApiRequest, Change, Lane, Reflector, ReflectorMetrics, ReflectorOptions,
-    RequestMetrics, Store, Urgency,
+    RequestMetrics, Store, Ticket,
 };
 use cronjob_controller::model::{ApiFailure, CronJob};
 use cronjob_controller::sandbox::{Options, Sandbox};
@@ -43,8 +43,7 @@ impl World {
         let form = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
         let request = ApiRequest::new(method.parse().unwrap(), path.to_owned(), form, body).unwrap();
-        let urgency = Urgency { lane: Lane::Create, due: None, tenant: "default".into() };
-        let answer = self.client.send(urgency, request).await?;
+        let answer = self.client.submit(&Ticket::new("test", "default".into(), Lane::Create), request).await?;
         Ok(serde_json::from_slice(&answer).unwrap())
     }
 
@@ -100,7 +99,7 @@ impl Watcher {
             world.sandbox.client(),
             world.clock.clone(),
             options,
-            |raw| decode_cronjob(raw.get()),
+            decode_cronjob,
             sink,
             &ReflectorMetrics::default(),
         );

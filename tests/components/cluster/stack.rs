@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use cronjob_controller::cluster::{Timing, clients};
 use http::{Request, Response, Version};
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -19,6 +18,8 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_util::task::TaskTracker;
+
+use crate::connect::clients;
 
 /// Made with `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 -subj /CN=test -addext
 /// subjectAltName=DNS:apiserver.test`; worth nothing outside this test.
@@ -134,7 +135,7 @@ async fn plain_http_needs_no_certificates_and_sends_the_user_agent() {
     let server = Server::plain(200).await;
     let mut config = server.config("http");
     config.auth_info = AuthInfo { token: Some("secret".to_owned().into()), ..AuthInfo::default() };
-    let clients = clients(config, Timing::default()).unwrap();
+    let clients = clients(config).await.unwrap();
     assert_eq!(get(&clients.requests).await.unwrap(), 200);
     let arrived = server.arrived();
     assert_eq!(arrived[0].version, Version::HTTP_11);
@@ -147,7 +148,7 @@ async fn plain_http_needs_no_certificates_and_sends_the_user_agent() {
 async fn no_layer_repeats_a_rejected_request() {
     for code in [429, 500, 503, 504] {
         let server = Server::plain(code).await;
-        let clients = clients(server.config("http"), Timing::default()).unwrap();
+        let clients = clients(server.config("http")).await.unwrap();
         assert_eq!(get(&clients.requests).await.unwrap(), code);
         assert_eq!(server.arrived().len(), 1, "{code}");
     }
@@ -158,7 +159,7 @@ async fn without_a_ca_and_with_verification_off_tls_uses_http2_on_one_connection
     let server = Server::tls().await;
     let mut config = server.config("https");
     config.accept_invalid_certs = true;
-    let clients = clients(config, Timing::default()).unwrap();
+    let clients = clients(config).await.unwrap();
     assert_eq!(get(&clients.requests).await.unwrap(), 200);
     let many = futures::future::join_all((0..20).map(|_| get(&clients.requests))).await;
     assert!(many.into_iter().all(|code| code.is_ok_and(|code| code == 200)));
@@ -171,7 +172,7 @@ async fn watches_have_connections_of_their_own() {
     let server = Server::tls().await;
     let mut config = server.config("https");
     config.accept_invalid_certs = true;
-    let clients = clients(config, Timing::default()).unwrap();
+    let clients = clients(config).await.unwrap();
     for client in [&clients.requests, clients.watches.first(), &clients.requests] {
         get(client).await.unwrap();
     }
@@ -183,7 +184,7 @@ async fn the_lease_uses_http1_over_tls() {
     let server = Server::tls().await;
     let mut config = server.config("https");
     config.accept_invalid_certs = true;
-    get(&clients(config, Timing::default()).unwrap().leases).await.unwrap();
+    get(&clients(config).await.unwrap().leases).await.unwrap();
     assert_eq!(server.versions(), [Version::HTTP_11]);
 }
 
@@ -192,9 +193,9 @@ async fn the_server_is_verified_against_the_configured_ca_and_name() {
     let server = Server::tls().await;
     let mut config = server.config("https");
     config.root_cert = Some(vec![CertificateDer::from_pem_slice(CERTIFICATE).unwrap().to_vec()]);
-    let unnamed = clients(config.clone(), Timing::default()).unwrap();
+    let unnamed = clients(config.clone()).await.unwrap();
     assert!(get(&unnamed.requests).await.is_err(), "the certificate is not for an address");
     config.tls_server_name = Some("apiserver.test".into());
-    let named = clients(config, Timing::default()).unwrap();
+    let named = clients(config).await.unwrap();
     assert_eq!(get(&named.requests).await.unwrap(), 200);
 }

@@ -7,7 +7,7 @@ use cronjob_controller::model::{
     CronJob, CronJobSpec, CronJobStatus, Finish, Flavor, Job, JobTemplate, ObjectKey, ObjectReference, OwnerReference,
     Policy, WallTime,
 };
-use cronjob_controller::reconcile::{Answer, Call, Memory, Next, Settings, Step, on_cronjob_updated};
+use cronjob_controller::reconcile::{Answer, Call, Memory, Next, Settings, Step, edit_warning};
 use cronjob_controller::schedule::Zone;
 use proptest::prelude::*;
 
@@ -190,7 +190,7 @@ proptest! {
         prop_assert!(outcome.error.is_none() || outcome.requeue.is_none());
         prop_assert!(outcome.next_due.is_none_or(|due| due > now || cronjob.creation_time.is_none_or(|created| created > now)
             || cronjob.status.last_schedule_time > Some(now) || live.status.last_schedule_time > Some(now)));
-        let _ = on_cronjob_updated(settings, &cronjob, &live, now);
+        let _ = edit_warning(settings, &cronjob, &live);
     }
 
     #[test]

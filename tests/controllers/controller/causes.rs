@@ -69,7 +69,7 @@ async fn started(configure: impl FnOnce(&mut World)) -> World {
 #[tokio::test(start_paused = true)]
 async fn the_cause_of_a_deleted_pod_is_stored_with_the_outcome_and_its_output_only_on_request() {
     for stores_output in [false, true] {
-        let world = started(|world| world.run_options.termination_messages = stores_output).await;
+        let world = started(|world| world.options.termination_messages = stores_output).await;
         create_pod(&world, API, "Failed", oom_killed()).await;
         delete_pod(&world).await;
         let version =

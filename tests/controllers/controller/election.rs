@@ -187,7 +187,7 @@ async fn a_new_leader_counts_the_runs_that_were_missed_during_the_failover() {
 async fn a_new_leader_starts_the_most_overdue_run_first() {
     let mut replicas = Replicas::new("2026-03-01T10:00:00Z").await;
     // One worker, so that the order in which steps begin is seen.
-    replicas.options = Options { shards: 1, concurrent_syncs: 1, ..Options::default() };
+    replicas.world.options = Options { shards: 1, concurrent_syncs: 1, ..Options::default() };
     // Names run against the order of their instants: j is due first, a last, each a second after the other.
     let names: Vec<char> = ('a'..='j').rev().collect();
     for name in &names {

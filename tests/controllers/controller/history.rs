@@ -281,7 +281,7 @@ async fn no_record_blocks_or_repeats_a_run() {
             _ => json!("text"),
         };
         api.annotate(&world, json!({HISTORY: record.to_string()})).await;
-        world.run_options.history = case != "off";
+        world.options.history = case != "off";
         world.start();
         world.pass_until(&today("08:01:30")).await;
         assert_eq!((world.created(api.group), api.counted(&world, "succeeded", "")), (2, 2.0), "{case}");
@@ -326,7 +326,7 @@ async fn per_cronjob_metrics_follow_the_label_and_prefer_unhealthy_cronjobs() {
             world.create(&object).await;
         }
         world.create(&APIS[0].cronjob("* * * * *", "99h", json!({}))).await;
-        (world.run_options.metrics, world.run_options.metrics_limit) = (selection, limit);
+        (world.options.metrics, world.options.metrics_limit) = (selection, limit);
         world.start();
         world.pass_until(&today("08:01:30")).await;
         let exported = |world: &World| -> String {
@@ -349,7 +349,7 @@ async fn per_cronjob_metrics_prefer_cronjobs_with_policies_to_other_healthy_ones
     let mut delayed = cronjob("b", "@daily", json!({}));
     delayed["metadata"]["annotations"] = json!({"cronjob-controller.dev/jitter": "1h"});
     world.create(&delayed).await;
-    world.run_options.metrics_limit = 1;
+    world.options.metrics_limit = 1;
     world.start();
     world.pass_until(&today("08:01:30")).await;
     let metrics = world.metrics();

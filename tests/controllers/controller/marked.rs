@@ -16,7 +16,7 @@ const DEADLINE: &str = "cronjob-controller.dev/starting-deadline-seconds";
 
 async fn world_with(mut cronjob: Value, label: &str, deadline: Option<i64>) -> World {
     let mut world = World::new(&today("07:59:30"));
-    world.run_options.scope = CronJobScope::Marked;
+    world.options.scope = CronJobScope::Marked;
     cronjob["metadata"]["labels"] = json!({LABEL: label});
     cronjob["spec"]["startingDeadlineSeconds"] = json!(deadline);
     world.create(&cronjob).await;
@@ -52,7 +52,7 @@ async fn the_annotation_is_the_deadline_in_both_modes() {
             (Some("soon"), "InvalidAnnotation"),
         ] {
             let mut world = world_with(api.cronjob("0 * * * *", "1h", json!({})), "true", Some(0)).await;
-            world.run_options.scope = scope;
+            world.options.scope = scope;
             api.annotate(&world, json!({DEADLINE: deadline})).await;
             world.pass_until(&today("08:10:00")).await;
             world.start();
@@ -113,7 +113,7 @@ async fn a_job_that_was_in_admission_when_its_cronjob_was_released_is_recorded_a
         let mut cronjob = api.cronjob("0 8 * * *", "1s", json!({}));
         cronjob["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"] = 0.into();
         let mut world = world_with(cronjob, "true", Some(0)).await;
-        world.run_options.observe = observe;
+        world.options.observe = observe;
         world.start();
         let webhook = Fault::new(Action::Delay(Duration::from_secs(6))).on(Verb::Create).resource("batch", "jobs");
         world.sandbox.faults().install(webhook);

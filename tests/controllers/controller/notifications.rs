@@ -38,7 +38,7 @@ impl Receivers {
         let config = serde_json::from_value(config).unwrap();
         let receivers = Arc::clone(self);
         let transport = status_transport(move |request| receivers.respond(request));
-        world.run_options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, transport);
+        world.options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, transport);
         world.start();
     }
 
@@ -69,7 +69,7 @@ async fn failures_and_the_recovery_are_sent_for_adopted_and_observed_cronjobs() 
         world.create(&api.cronjob("* * * * *", "5s", json!({}))).await;
         world.run_jobs_with_pods();
         if is_observed {
-            (world.run_options.scope, world.run_options.observe) = (CronJobScope::None, Observe::All);
+            (world.options.scope, world.options.observe) = (CronJobScope::None, Observe::All);
             world.start_built_in();
         }
         receivers.start(&mut world);

@@ -14,7 +14,7 @@ const LABEL: &str = "cronjob-controller.dev/observed";
 
 async fn observing(api: Api, duration: &str, spec: Value) -> World {
     let mut world = World::new(&today("07:59:30"));
-    (world.run_options.scope, world.run_options.observe) = (CronJobScope::None, Observe::All);
+    (world.options.scope, world.options.observe) = (CronJobScope::None, Observe::All);
     world.create(&api.cronjob("* * * * *", duration, spec)).await;
     world.run_jobs_with_pods();
     world.start();
@@ -36,8 +36,7 @@ async fn only_the_history_of_a_selected_cronjob_is_written() {
         APIS.into_iter().flat_map(|api| cases.map(|it| (api, it)))
     {
         let mut world = World::new(&today("07:59:30"));
-        (world.run_options.scope, world.run_options.observe, world.run_options.history) =
-            (scope, observe, keeps_history);
+        (world.options.scope, world.options.observe, world.options.history) = (scope, observe, keeps_history);
         world.create(&api.cronjob("* * * * *", "5s", json!({}))).await;
         api.patch(&world, json!({"metadata": {"labels": {LABEL: label}}})).await;
         let get = |world: &World| world.sandbox.get(api.cronjobs(), "default", "c").unwrap();
@@ -152,7 +151,7 @@ async fn the_history_continues_after_an_adoption() {
     world.pass_until(&today("08:00:30")).await;
     built_in.cancel();
     world.stop().await;
-    world.run_options.scope = CronJobScope::Marked;
+    world.options.scope = CronJobScope::Marked;
     world.start();
     let labels = json!({"cronjob-controller.dev/managed": "true"});
     api.patch(&world, json!({"metadata": {"labels": labels}, "spec": {"startingDeadlineSeconds": 0}})).await;

@@ -8,8 +8,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cronjob_controller::cluster::{Election, Leadership, Timing};
-use cronjob_controller::controllers::{Manager, Options, Registration};
+use cronjob_controller::cluster::{Election, Leadership, Timing, WatchClients};
+use cronjob_controller::controllers::{Manager, Registration};
 use cronjob_controller::latest::Latest;
 use cronjob_controller::sandbox::Sandbox;
 use cronjob_controller::sandbox::resources::{Resource, find};
@@ -208,7 +208,6 @@ impl Replica {
 /// What replicas share: the world, and what is written down of them.
 pub(crate) struct Replicas {
     pub(crate) world: World,
-    pub(crate) options: Options,
     /// For the replicas that are started from now on.
     pub(crate) slow_lists: SlowLists,
     pub(crate) controllers: Vec<&'static Registration>,
@@ -225,16 +224,7 @@ impl Replicas {
         let (tasks, started) = (TaskTracker::new(), Arc::new(Mutex::new(BTreeMap::new())));
         tasks.spawn(follow_jobs(world.sandbox.clone(), started.clone()));
         let (slow_lists, controllers) = (SlowLists::default(), Registration::by_default());
-        Self {
-            world,
-            options: Options::default(),
-            slow_lists,
-            controllers,
-            tasks,
-            ledger: Arc::default(),
-            started,
-            next: 0,
-        }
+        Self { world, slow_lists, controllers, tasks, ledger: Arc::default(), started, next: 0 }
     }
 
     /// Starts one more.
@@ -259,7 +249,7 @@ impl Replicas {
             kube::Client::new(way, "default")
         };
         let mut setup = default_setup(way(Some(&self.ledger)), self.world.clock.clone(), self.next);
-        setup.clients.watches = way(Some(&self.ledger)).into();
+        setup.clients.watches = WatchClients::single(way(Some(&self.ledger)));
         setup.clients.leases = way(None);
         setup.election = Some(Election {
             namespace: "default".into(),
@@ -268,8 +258,7 @@ impl Replicas {
             timing: Timing::default(),
         });
         let (health, registry) = (setup.health.clone(), setup.registry.clone());
-        let manager =
-            Manager::with_run_options(setup, self.options.clone(), self.world.run_options.clone(), &self.controllers);
+        let manager = Manager::new(setup, self.world.options.clone(), &self.controllers);
         let (leadership, stop) = (manager.leadership().unwrap(), CancellationToken::new());
         let task = self.tasks.spawn(manager.run(stop.clone()));
         Replica { identity, leadership, health, registry, partition, lags, shut, stop, task }

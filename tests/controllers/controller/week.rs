@@ -1,10 +1,8 @@
 //! The samples of `config/samples` over a week of virtual time, across the night in which New York's clocks go forward.
 //! Scheduled times and overlaps are computed here, without `schedule/` and `reconcile/`.
 
-use std::path::Path;
-
 use chrono::{NaiveDate, NaiveTime, TimeDelta, TimeZone};
-use cronjob_controller::cli::manifests;
+use cronjob_controller::manifest::Manifests;
 use cronjob_controller::model::WallTime;
 
 use crate::controller::world::{World, at, cronjobs, jobs, volcano_cronjobs, volcano_jobs};
@@ -81,9 +79,9 @@ fn minutes(due: Vec<WallTime>) -> Vec<WallTime> {
 async fn each_sample_starts_what_its_schedule_and_policy_say_for_a_week() {
     let mut world = World::new(START);
     let mut refused = Vec::new();
-    for manifest in manifests::read(Path::new("config/samples")).unwrap() {
-        if world.try_create(&manifest.object).await.is_err() {
-            refused.push(manifest.object["metadata"]["name"].as_str().unwrap().to_owned());
+    for manifest in Manifests::read_all(&["config/samples".into()], false).objects {
+        if world.try_create(&manifest.value).await.is_err() {
+            refused.push(manifest.value["metadata"]["name"].as_str().unwrap().to_owned());
         }
     }
     assert_eq!(refused, ["invalid-minute"]);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::ApiClientOptions;
-use cronjob_controller::controllers::{Counts, Manager, Observer, Options, Registration, RunOptions};
+use cronjob_controller::controllers::{Counts, Manager, Observer, Options, Registration};
 use cronjob_controller::latest::Latest;
 use cronjob_controller::model::{EventContent, ObjectKey, WallTime};
 use cronjob_controller::sandbox::body::SandboxBody;
@@ -83,7 +83,6 @@ pub(crate) struct World {
     pub(crate) clock: Clock,
     /// For controllers that are started from now on.
     pub(crate) options: Options,
-    pub(crate) run_options: RunOptions,
     pub(crate) client_options: ApiClientOptions,
     /// Whether access reviews deny the optional permissions.
     pub(crate) denies_reviews: bool,
@@ -213,7 +212,6 @@ impl World {
             sandbox,
             clock,
             options,
-            run_options: RunOptions::default(),
             client_options: ApiClientOptions::default(),
             denies_reviews: false,
             renames_jobs: false,
@@ -244,10 +242,16 @@ impl World {
 
     pub(crate) fn start_built_in_with(&self, clock: Clock) -> CancellationToken {
         let setup = default_setup(self.sandbox.client(), clock, 12);
-        let mut run_options = RunOptions::default();
-        (run_options.history, run_options.diagnose, run_options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
+        let Options { local_zone, .. } = self.options;
+        let options = Options {
+            local_zone,
+            history: false,
+            diagnose: false,
+            hold_jobs_below_ttl: Duration::ZERO,
+            ..Options::default()
+        };
         let stop = self.background.child_token();
-        let manager = Manager::with_run_options(setup, self.options.clone(), run_options, &Registration::by_default());
+        let manager = Manager::new(setup, options, &Registration::by_default());
         self.tasks.spawn(manager.run(stop.clone()));
         stop
     }
@@ -269,7 +273,7 @@ impl World {
         setup.observer = Some(Arc::new(self.ear.clone()));
         let (registry, health) = (setup.registry.clone(), setup.health.clone());
         let controllers = Registration::by_default();
-        let manager = Manager::with_run_options(setup, self.options.clone(), self.run_options.clone(), &controllers);
+        let manager = Manager::new(setup, self.options.clone(), &controllers);
         let counter = Box::new(manager.counter());
         let stop = CancellationToken::new();
         let task = self.tasks.spawn(manager.run(stop.clone()));

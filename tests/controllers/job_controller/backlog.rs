@@ -173,7 +173,7 @@ async fn restart_with_receiver(world: &mut World) -> Arc<Mutex<BTreeSet<Option<S
     let config =
         json!({"receivers": [{"name": "events", "type": "cloudevents", "urlFile": "unused", "default": true}]});
     let config = serde_json::from_value(config).unwrap();
-    world.run_options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, transport);
+    world.options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, transport);
     restart_with_all_controllers(world).await;
     announced
 }

@@ -47,7 +47,7 @@ pub(super) async fn world_with_server(service_ms: u64, latency_ms: u64) -> World
         }
     });
     world.client = kube::Client::new(service, "default");
-    world.run_options.scope = CronJobScope::Marked;
+    world.options.scope = CronJobScope::Marked;
     restart_with_all_controllers(&mut world).await;
     world
 }

@@ -182,7 +182,7 @@ async fn a_late_watch_and_four_namespaces_that_hang_cost_no_run_in_or_beside_a_c
 async fn few_workers_limit_the_runs_that_start_at_once() {
     let mut world = World::new();
     (world.options.shards, world.options.concurrent_syncs) = (1, 2);
-    world.run_options.scope = CronJobScope::Marked;
+    world.options.scope = CronJobScope::Marked;
     restart_with_all_controllers(&mut world).await;
     create_group(&world, "busy", 1, 30, MIDNIGHT).await;
     let slow_create = Fault::new(Action::Delay(seconds(1))).resource("batch", "jobs").on(Verb::Create);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{ApiClientOptions, Election};
-use cronjob_controller::controllers::{Counts, Manager, Options, REGISTRY, Registration, RunOptions, Serves};
+use cronjob_controller::controllers::{Counts, Manager, Options, REGISTRY, Registration, Serves};
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::runner::RunnerOptions;
@@ -45,7 +45,6 @@ pub(crate) struct World {
     pub(crate) clock: Clock,
     /// For controllers that are started from now on.
     pub(crate) options: Options,
-    pub(crate) run_options: RunOptions,
     pub(crate) client: kube::Client,
     pub(crate) client_options: ApiClientOptions,
     pub(crate) election: Option<Election>,
@@ -82,7 +81,6 @@ impl World {
             sandbox,
             clock,
             options,
-            run_options: RunOptions::default(),
             client_options: ApiClientOptions::default(),
             election: None,
             registry: Registry::new(),
@@ -106,7 +104,7 @@ impl World {
     /// Like [`Self::new`], with `--wait-for-scheduler=false`.
     pub(crate) async fn without_wait_for_scheduler() -> Self {
         let mut world = Self::new();
-        world.run_options.wait_for_scheduler = false;
+        world.options.wait_for_scheduler = false;
         world.restart().await;
         world
     }
@@ -122,7 +120,7 @@ impl World {
         setup.client_options = self.client_options.clone();
         setup.election = self.election.clone();
         self.registry = setup.registry.clone();
-        let manager = Manager::with_run_options(setup, self.options.clone(), self.run_options.clone(), controllers);
+        let manager = Manager::new(setup, self.options.clone(), controllers);
         let counter = Box::new(manager.counter());
         let stop = CancellationToken::new();
         let task = self.tasks.spawn(manager.run(stop.clone()));

@@ -12,7 +12,7 @@ mod people;
 
 use std::time::Duration;
 
-use cronjob_controller::controllers::{Options, REGISTRY, RunOptions, Serves};
+use cronjob_controller::controllers::{Options, REGISTRY, Serves};
 use cronjob_controller::jobs::Mandate;
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
@@ -47,7 +47,6 @@ impl Subject for Jobs {
         Setting {
             controllers: REGISTRY.iter().filter(|it| about_jobs(it.serves)).collect(),
             options: Options { mandate: Mandate::all(OURS), ..Options::default() },
-            run_options: RunOptions::default(),
             runner: RunnerOptions {
                 job_controller: true,
                 duration: Duration::from_secs(5),

@@ -3,7 +3,8 @@
 use std::sync::Mutex;
 
 use anyhow::ensure;
-use cronjob_controller::jobs::names::{COMPLETION_INDEX, MANAGED_BY_US, TRACKING_FINALIZER};
+use cronjob_controller::jobs::names::MANAGED_BY_US;
+use cronjob_controller::model::{COMPLETION_INDEX, TRACKING_FINALIZER};
 use http::Method;
 use serde_json::{Value, json};
 

@@ -9,7 +9,7 @@ mod upheavals;
 
 use cronjob_controller::cli::Listing;
 use cronjob_controller::clock::Clock;
-use cronjob_controller::controllers::{CronJobScope, Observe, Options, Registration, RunOptions};
+use cronjob_controller::controllers::{CronJobScope, Observe, Options, Registration};
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
@@ -256,12 +256,9 @@ impl Subject for Alerts {
     const LONGEST_CLOCK_STEP_S: u64 = 3;
 
     fn setting(_seed: u64) -> Setting {
-        let mut run_options = RunOptions::default();
-        (run_options.scope, run_options.observe) = (CronJobScope::Marked, Observe::All);
         Setting {
-            run_options,
             controllers: Registration::by_default(),
-            options: Options::default(),
+            options: Options { scope: CronJobScope::Marked, observe: Observe::All, ..Options::default() },
             runner: RunnerOptions::default(),
         }
     }

@@ -4,7 +4,7 @@ mod oracle;
 
 use std::time::Duration;
 
-use cronjob_controller::controllers::{Options, Registration, RunOptions};
+use cronjob_controller::controllers::{Options, Registration};
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use serde_json::{Value, json};
@@ -97,7 +97,6 @@ impl Subject for Coordinated {
 
     fn setting(_seed: u64) -> Setting {
         Setting {
-            run_options: RunOptions::default(),
             controllers: Registration::by_default(),
             options: Options::default(),
             runner: RunnerOptions { spread: Duration::from_secs(20), failure_percent: 10, ..RunnerOptions::default() },

@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use cronjob_controller::clock::Clock;
-use cronjob_controller::controllers::{Options, Registration, RunOptions};
+use cronjob_controller::controllers::{Options, Registration};
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
@@ -94,7 +94,6 @@ pub(crate) trait Subject: Clone + Debug {
 pub(crate) struct Setting {
     pub(crate) controllers: Vec<&'static Registration>,
     pub(crate) options: Options,
-    pub(crate) run_options: RunOptions,
     /// The stand-in for what runs Jobs or Pods.
     pub(crate) runner: RunnerOptions,
 }

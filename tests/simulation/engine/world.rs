@@ -6,7 +6,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{Concurrency, Election};
-use cronjob_controller::controllers::{Counts, Manager, Options, Registration, RunOptions};
+use cronjob_controller::controllers::{Counts, Manager, Options, Registration};
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::service::SandboxService;
@@ -123,10 +123,9 @@ impl World {
         setup.observer = Some(Arc::new(Ear { recorder: self.recorder.clone(), replica: number, process }));
         setup.election = election;
         let registry = setup.registry.clone();
-        let options = Options { shards: 2, concurrent_syncs: 32, ..self.setting.options.clone() };
-        let mut run_options = self.setting.run_options.clone();
-        run_options.notifier = (self.notifier)(replica.clock.clone(), self.recorder.clone());
-        let manager = Manager::with_run_options(setup, options, run_options, &self.setting.controllers);
+        let notifier = (self.notifier)(replica.clock.clone(), self.recorder.clone());
+        let options = Options { shards: 2, concurrent_syncs: 32, notifier, ..self.setting.options.clone() };
+        let manager = Manager::new(setup, options, &self.setting.controllers);
         let counter = Box::new(manager.counter());
         let stop = CancellationToken::new();
         let task = self.tasks.spawn(manager.run(stop.clone()));
@@ -143,11 +142,16 @@ impl World {
     pub(crate) fn start_built_in(&mut self, namespace: &str) {
         let client = self.client("built-in");
         let setup = default_setup(client, Clock::starting_at(self.server_clock.wall()), self.seed);
-        let mut run_options = RunOptions::default();
-        (run_options.history, run_options.diagnose, run_options.hold_jobs_below_ttl) = (false, false, Duration::ZERO);
-        run_options.namespaces = [namespace.into()].into();
-        let options = Options { shards: 1, concurrent_syncs: 8, ..Options::default() };
-        let manager = Manager::with_run_options(setup, options, run_options, &self.setting.controllers);
+        let options = Options {
+            shards: 1,
+            concurrent_syncs: 8,
+            namespaces: [namespace.into()].into(),
+            history: false,
+            diagnose: false,
+            hold_jobs_below_ttl: Duration::ZERO,
+            ..Options::default()
+        };
+        let manager = Manager::new(setup, options, &self.setting.controllers);
         self.built_in = self.background.child_token();
         self.tasks.spawn(manager.run(self.built_in.clone()));
     }

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use cronjob_controller::controllers::{Options, Registration, RunOptions};
+use cronjob_controller::controllers::{Options, Registration};
 use cronjob_controller::sandbox::resources::Resource;
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use serde_json::{Value, json};
@@ -165,7 +165,6 @@ impl Subject for Periods {
 
     fn setting(_seed: u64) -> Setting {
         Setting {
-            run_options: RunOptions::default(),
             controllers: Registration::by_default(),
             options: Options::default(),
             runner: RunnerOptions { spread: Duration::from_secs(90), failure_percent: 25, ..RunnerOptions::default() },

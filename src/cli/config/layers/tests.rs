@@ -76,8 +76,7 @@ fn the_precedence_is_flag_then_variable_then_file_then_default() {
     let syncs = |file, variables: &[_], flags: &[_]| {
         let loaded = loaded(file, variables, flags).unwrap();
         let shown = flag(&loaded, "concurrent-cron-job-syncs");
-        let CliCommand::Run(args) = loaded.args.command else { panic!() };
-        assert_eq!(args.controller.concurrent_cron_job_syncs.to_string(), shown.0);
+        assert_eq!(loaded.args.controller.concurrent_cron_job_syncs.to_string(), shown.0);
         shown
     };
     let path = path.as_path();

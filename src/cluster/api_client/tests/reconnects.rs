@@ -10,7 +10,7 @@ fn connected(server: &Server) -> (ApiClient, Connection) {
 }
 
 fn of_kind(kind: RequestKind) -> Ticket<'static> {
-    Ticket { kind: Some(kind), ..urgency(Lane::Create).into() }
+    Ticket { kind: Some(kind), ..ticket(Lane::Create) }
 }
 
 /// Sends a request, and reconnects ten seconds later. Returns the result and the seconds until it came.

@@ -14,7 +14,7 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_util::task::TaskTracker;
 
 use super::*;
-use crate::cluster::{Timing, WatchClient, clients};
+use crate::cluster::{PluginStderr, Timing, WatchClient};
 
 /// The signals of a request for `/slow`.
 #[derive(Default)]
@@ -80,8 +80,13 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, slow: Arc<Slow>) {
     _ = connection.await;
 }
 
-fn watch_client(config: Config) -> WatchClient {
-    clients(config, Timing::default()).unwrap().watches.of_scope(0).clone()
+async fn watch_client(config: Config) -> WatchClient {
+    crate::cluster::connect(config, 0, Timing::default(), PluginStderr::ShownIfInteractive)
+        .await
+        .unwrap()
+        .watches
+        .of_scope(0)
+        .clone()
 }
 
 impl WatchClient {
@@ -99,7 +104,7 @@ impl WatchClient {
 #[tokio::test]
 async fn a_goaway_replaces_the_socket_and_a_late_response_does_not_bring_it_back() {
     let (config, slow) = start_server("h2").await;
-    let watches = watch_client(config);
+    let watches = watch_client(config).await;
     let old = watches.get("/").await.unwrap();
     let go_away = async {
         slow.arrived.notified().await;
@@ -125,7 +130,7 @@ async fn a_new_client_certificate_replaces_the_socket() {
     let (mut config, _) = start_server("h2").await;
     let path = Some(file.path().display().to_string());
     (config.auth_info.client_certificate, config.auth_info.client_key) = (path.clone(), path);
-    let watches = watch_client(config);
+    let watches = watch_client(config).await;
     let old = watches.get("/").await.unwrap();
     rotate();
     let new = watches.get("/unauthorized").await.unwrap();
@@ -135,5 +140,5 @@ async fn a_new_client_certificate_replaces_the_socket() {
 #[tokio::test]
 async fn a_response_over_http_1_has_no_socket_to_follow() {
     let (config, _) = start_server("http/1.1").await;
-    assert_eq!(watch_client(config).get("/").await, None);
+    assert_eq!(watch_client(config).await.get("/").await, None);
 }

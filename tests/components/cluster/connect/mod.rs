@@ -6,7 +6,7 @@ mod plugins;
 mod proxies;
 mod resending;
 
-use cronjob_controller::cluster::{Clients, Timing, clients, load_config};
+use cronjob_controller::cluster::Clients;
 use http::Request;
 use kube::Client;
 use serde_json::{Value, json};
@@ -40,8 +40,7 @@ impl Home {
     }
 
     async fn connect(&self, cluster: Value, user: Value) -> Result<Clients, String> {
-        let config = load_config(Some(self.kubeconfig(cluster, user).as_ref())).await.map_err(with_causes)?;
-        clients(config, Timing::default()).map_err(with_causes)
+        crate::connect::clients_of(self.kubeconfig(cluster, user).as_ref()).await.map_err(with_causes)
     }
 }
 

@@ -205,7 +205,7 @@ async fn a_stuck_backfill_that_fails_has_not_recovered() {
 #[tokio::test(start_paused = true)]
 async fn a_bad_day_that_leaves_the_history_while_its_log_is_read_is_still_announced() {
     let mut scene = Scene::after_run(daily(json!({"successfulJobsHistoryLimit": 0})), "Complete").await;
-    scene.world.run_options.read_logs = true;
+    scene.world.options.read_logs = true;
     scene.restart(config(&TYPES)).await;
     scene.until("08:02:00").await;
     scene.world.sandbox.faults().install(on_log_reads(Fault::refuse(500, None)));

@@ -105,7 +105,7 @@ async fn an_adoption_owes_nothing_from_before_the_observation() {
             annotated(api.cronjob(DAILY, "5s", json!({"startingDeadlineSeconds": 10})), "succeed-within", "1m");
         cronjob = annotated(cronjob, "notify-on", "behind; failed; recovered");
         let mut scene = Scene::idle(Mode::Observed, api, cronjob).await;
-        scene.world.run_options.scope = CronJobScope::Marked;
+        scene.world.options.scope = CronJobScope::Marked;
         scene.world.run_jobs();
         scene.until("09:00:00").await;
         scene.restart(config(&TYPES)).await;

@@ -19,7 +19,7 @@ impl Scene {
     /// The Job of 08:00 is running, and its container has written `LOG`.
     pub(super) async fn with_running_container(mode: Mode, api: Api) -> Self {
         let mut scene = Self::without_jobs(mode, api, api.cronjob(DAILY, "1h", json!({}))).await;
-        scene.world.run_options.read_logs = true;
+        scene.world.options.read_logs = true;
         scene.restart(config(&TYPES)).await;
         scene.until("08:00:05").await;
         let status = match api.group {

@@ -135,7 +135,7 @@ async fn only_a_history_that_nothing_waits_for_is_held_until_the_first_lists_end
 #[tokio::test(start_paused = true)]
 async fn the_histories_of_cronjobs_that_we_run_are_not_paced() {
     let mut cluster = Cluster::empty().await;
-    cluster.replicas.world.run_options.scope = CronJobScope::All;
+    cluster.replicas.world.options.scope = CronJobScope::All;
     cluster.add_cronjobs("default", "c", 100, DAILY).await;
     cluster.add_other_pods(60).await;
     let _replica = cluster.start(&["pods"], SECOND);

@@ -19,7 +19,7 @@ impl Cluster {
     /// It is 07:59:31, and no CronJob controller runs.
     pub(super) async fn empty() -> Self {
         let mut replicas = Replicas::new(&today("07:59:30")).await;
-        (replicas.world.run_options.scope, replicas.world.run_options.observe) = (CronJobScope::None, Observe::All);
+        (replicas.world.options.scope, replicas.world.options.observe) = (CronJobScope::None, Observe::All);
         replicas.settle().await;
         Self { replicas, accepted: Arc::default() }
     }
@@ -57,7 +57,7 @@ impl Cluster {
         let (config, accepted) = (serde_json::from_value(config(&TYPES)).unwrap(), self.accepted.clone());
         let transport = status_transport(move |request| Some(accepted.respond(request)));
         let world = &mut self.replicas.world;
-        world.run_options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, transport);
+        world.options.notifier = Notifier::with_transport(&config, world.clock.clone(), 1, transport);
         self.replicas.slow_lists = (slow, delay);
         self.replicas.start()
     }

@@ -178,7 +178,7 @@ async fn a_cronjob_that_is_deleted_or_has_no_receiver_holds_no_alert() {
 #[tokio::test(start_paused = true)]
 async fn an_ignored_cronjob_causes_no_notice() {
     let mut scene = Scene::with_copies(1, never_done()).await;
-    scene.world.run_options.scope = CronJobScope::Marked;
+    scene.world.options.scope = CronJobScope::Marked;
     scene.restart(config(&TYPES)).await;
     scene.until("08:10:00").await;
     assert_eq!(scene.hold_notices(), NOTHING);
@@ -191,7 +191,7 @@ async fn a_leader_that_loses_its_lease_sends_neither_a_reminder_nor_the_all_clea
     replicas.world.create(&never_done()).await;
     let (config, receiver) = (serde_json::from_value(config(&["slack"])).unwrap(), accepted.clone());
     let transport = status_transport(move |request| Some(receiver.respond(request)));
-    replicas.world.run_options.notifier = Notifier::with_transport(&config, replicas.world.clock.clone(), 1, transport);
+    replicas.world.options.notifier = Notifier::with_transport(&config, replicas.world.clock.clone(), 1, transport);
     let replica = replicas.start();
     replicas.pass_until(&today("08:00:05")).await;
     let faults = replicas.world.sandbox.faults();

@@ -31,12 +31,12 @@ async fn a_rollback_is_one_entry_with_its_own_start_and_a_command_for_that_recei
     scene.world.create(&annotated(idle(BATCH, "theirs"), "notify", "other")).await;
     let mut config = with_evidence();
     config["receivers"].as_array_mut().unwrap().push(json!({"name": "other", "type": "slack", "urlFile": "unused"}));
-    scene.world.run_options.scope = CronJobScope::Marked;
+    scene.world.options.scope = CronJobScope::Marked;
     scene.restart(config.clone()).await;
     scene.fail_with("08:00:05", "KeyError: iban").await;
 
     scene.until("08:10:00").await;
-    scene.world.run_options.scope = CronJobScope::None;
+    scene.world.options.scope = CronJobScope::None;
     scene.restart(config).await;
     scene.until("08:30:00").await;
     let [failure, lapse] = <[String; 2]>::try_from(scene.posts("slack")).unwrap();
@@ -57,7 +57,7 @@ async fn the_repair_of_a_lapse_says_at_once_that_it_cost_a_run() {
     for is_released in [false, true] {
         let nightly = adopted(BATCH.cronjob("2 8 * * *", "5s", json!({})));
         let mut scene = Scene::managed(BATCH, annotated(nightly, "starting-deadline-seconds", "30")).await;
-        scene.world.run_options.observe = Observe::All;
+        scene.world.options.observe = Observe::All;
         scene.switch_to("08:00:30", CronJobScope::None).await;
         if is_released {
             scene.until("08:05:00").await;
@@ -77,7 +77,7 @@ async fn the_repair_of_a_lapse_says_at_once_that_it_cost_a_run() {
 #[tokio::test(start_paused = true)]
 async fn a_run_that_starts_late_after_the_repair_is_not_called_missed() {
     let mut scene = Scene::managed(BATCH, adopted(BATCH.cronjob("2 8 * * *", "5s", json!({})))).await;
-    scene.world.run_options.observe = Observe::All;
+    scene.world.options.observe = Observe::All;
     scene.switch_to("08:00:30", CronJobScope::None).await;
     scene.until("08:05:00").await;
     scene.mark("false", Value::Null).await;
@@ -116,13 +116,12 @@ async fn an_observer_that_is_uninstalled_announces_each_lapse_once() {
 async fn an_observer_leaves_its_pending_lapses_to_a_successor() {
     let (mut replicas, accepted) = (Replicas::new(&today("08:00:00")).await, Arc::new(Accepted::default()));
     replicas.world.create(&idle(BATCH, "c")).await;
-    replicas.world.run_options.scope = CronJobScope::None;
+    replicas.world.options.scope = CronJobScope::None;
     let mut observers = Vec::new();
     for time in ["08:00:10", "08:00:20"] {
         let (config, accepted) = (serde_json::from_value(config(&["slack"])).unwrap(), accepted.clone());
         let transport = status_transport(move |request| Some(accepted.respond(request)));
-        replicas.world.run_options.notifier =
-            Notifier::with_transport(&config, replicas.world.clock.clone(), 1, transport);
+        replicas.world.options.notifier = Notifier::with_transport(&config, replicas.world.clock.clone(), 1, transport);
         observers.push(replicas.start());
         replicas.pass_until(&today(time)).await;
     }
@@ -153,9 +152,8 @@ async fn a_replica_that_is_uninstalled_without_the_hook_says_so_and_one_that_is_
         replicas.world.create(&if is_adopted { idle(BATCH, "c") } else { BATCH.cronjob(DAILY, "5s", json!({})) }).await;
         let (config, receiver) = (serde_json::from_value(config(&["slack"])).unwrap(), accepted.clone());
         let transport = status_transport(move |request| Some(receiver.respond(request)));
-        replicas.world.run_options.notifier =
-            Notifier::with_transport(&config, replicas.world.clock.clone(), 1, transport);
-        replicas.world.run_options.scope = CronJobScope::Marked;
+        replicas.world.options.notifier = Notifier::with_transport(&config, replicas.world.clock.clone(), 1, transport);
+        replicas.world.options.scope = CronJobScope::Marked;
         let replica = replicas.start();
         replicas.pass_until(&today("08:00:20")).await;
         replicas.world.sandbox.faults().install(Fault::refuse(code, None));

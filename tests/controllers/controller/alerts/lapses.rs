@@ -1,6 +1,6 @@
 //! An adoption that stops working is announced, and a release is not.
 
-use cronjob_controller::controllers::{Manager, Registration, RunOptions};
+use cronjob_controller::controllers::{Manager, Options, Registration};
 
 use super::*;
 use crate::setup::default_setup;
@@ -17,7 +17,7 @@ impl Scene {
     /// The managed preset, which observes no CronJob without a label.
     pub(super) async fn managed(api: Api, cronjob: Value) -> Self {
         let mut scene = Self::idle(Mode::Adopted, api, cronjob).await;
-        scene.world.run_options.scope = CronJobScope::Marked;
+        scene.world.options.scope = CronJobScope::Marked;
         scene.world.run_jobs_with_pods();
         scene.restart(config(&TYPES)).await;
         scene
@@ -25,7 +25,7 @@ impl Scene {
 
     pub(super) async fn switch_to(&mut self, time: &str, scope: CronJobScope) {
         self.until(time).await;
-        self.world.run_options.scope = scope;
+        self.world.options.scope = scope;
         self.restart(config(&TYPES)).await;
     }
 
@@ -145,10 +145,9 @@ async fn an_observer_leaves_the_cronjobs_of_another_installation_alone() {
     for (schedule, has_history) in [("0 9 * * *", true), (MINUTELY, false)] {
         let mut scene = Scene::idle(Mode::Observed, BATCH, adopted(failing(BATCH, schedule))).await;
         scene.world.run_jobs();
-        let mut run_options = RunOptions::default();
-        (run_options.scope, run_options.history) = (CronJobScope::Marked, has_history);
+        let options = Options { scope: CronJobScope::Marked, history: has_history, ..Options::default() };
         let setup = default_setup(scene.world.sandbox.client(), scene.world.clock.clone(), 12);
-        let other = Manager::with_run_options(setup, Default::default(), run_options, &Registration::by_default());
+        let other = Manager::new(setup, options, &Registration::by_default());
         let stop = CancellationToken::new();
         let observe = async {
             for time in ["07:59:40", "08:10:00"] {
@@ -176,7 +175,7 @@ async fn no_run_starts_during_a_hand_back_and_an_abandoned_one_is_announced() {
 #[tokio::test(start_paused = true)]
 async fn the_end_of_a_lapse_claims_no_success_for_a_run_that_never_started() {
     let mut scene = Scene::managed(BATCH, adopted(BATCH.cronjob(MINUTELY, "5s", json!({})))).await;
-    scene.world.run_options.observe = Observe::All;
+    scene.world.options.observe = Observe::All;
     scene.switch_to("08:01:30", CronJobScope::None).await;
     scene.release("08:04:40").await;
     scene.until("08:06:30").await;

@@ -99,7 +99,7 @@ async fn a_receiver_that_gets_no_output_gets_no_second_message() {
     scene.reject_log_reads(403);
     scene.fail_container().await;
     scene.until("08:01:00").await;
-    scene.world.run_options.read_logs = false;
+    scene.world.options.read_logs = false;
     scene.restart(config(&TYPES)).await;
     let mut state = exited(1, "08:00:10");
     state["terminated"]["message"] = LINE.into();
@@ -160,7 +160,7 @@ async fn the_history_of_a_failure_says_whether_the_controller_reads_logs() {
         let mut scene = Scene::reading_logs(mode, BATCH, None).await;
         scene.fail_container().await;
         for (time, reads_logs) in [("08:02:00", true), ("08:04:00", false), ("08:06:00", true)] {
-            scene.world.run_options.read_logs = reads_logs;
+            scene.world.options.read_logs = reads_logs;
             scene.restart(config(&TYPES)).await;
             scene.expect(time, "Failing").await;
             assert_eq!(scene.stores("readsLogs"), reads_logs, "{mode:?} {time}");

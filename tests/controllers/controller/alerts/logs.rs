@@ -26,7 +26,7 @@ impl Scene {
             cronjob = annotated(cronjob, "keep-output", value);
         }
         let mut scene = Self::without_jobs(mode, api, cronjob).await;
-        scene.world.run_options.read_logs = true;
+        scene.world.options.read_logs = true;
         scene.restart(config(&TYPES)).await;
         scene.until("08:00:05").await;
         create_pod(&scene.world, api, "Running", json!({"running": {"startedAt": today("08:00:03")}})).await;
@@ -184,7 +184,7 @@ async fn the_hanging_logs_of_one_namespace_cost_another_no_line_and_delay_no_run
     }
     let hang = Fault::new(Action::Delay(Duration::from_secs(600)));
     scene.world.sandbox.faults().install(on_log_reads(hang).namespace("noisy"));
-    scene.world.run_options.read_logs = true;
+    scene.world.options.read_logs = true;
     scene.world.run_jobs_with_pods();
     scene.restart(config(&["cloudevents"])).await;
     scene.until("08:00:30").await;
@@ -200,7 +200,7 @@ async fn the_hanging_logs_of_one_namespace_cost_another_no_line_and_delay_no_run
 #[tokio::test(start_paused = true)]
 async fn the_job_of_the_alert_is_read_although_ten_newer_ones_have_failed_attempts() {
     let mut scene = Scene::without_jobs(Mode::Adopted, BATCH, BATCH.cronjob(MINUTELY, "1h", json!({}))).await;
-    scene.world.run_options.read_logs = true;
+    scene.world.options.read_logs = true;
     scene.restart(config(&TYPES)).await;
     scene.until("08:11:05").await;
     scene.world.kill().await;

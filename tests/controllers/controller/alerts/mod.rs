@@ -108,7 +108,7 @@ impl Scene {
     async fn idle(mode: Mode, api: Api, cronjob: Value) -> Self {
         let mut world = World::new(&today("07:59:30"));
         if mode == Mode::Observed {
-            (world.run_options.scope, world.run_options.observe) = (CronJobScope::None, Observe::All);
+            (world.options.scope, world.options.observe) = (CronJobScope::None, Observe::All);
         }
         world.create(&cronjob).await;
         Self { world, api, accepted: Arc::default(), needs_control: Cell::new(false) }
@@ -117,7 +117,7 @@ impl Scene {
     /// An observed CronJob that can be adopted. The token stops the stand-in for the built-in controller.
     async fn adoptable(api: Api, cronjob: Value) -> (Self, CancellationToken) {
         let mut scene = Self::idle(Mode::Observed, api, cronjob).await;
-        scene.world.run_options.scope = CronJobScope::Marked;
+        scene.world.options.scope = CronJobScope::Marked;
         scene.world.run_jobs_with_pods();
         let built_in = scene.world.start_built_in();
         scene.restart(config(&TYPES)).await;
@@ -184,7 +184,7 @@ impl Scene {
         let (config, clock) = (serde_json::from_value(config).unwrap(), self.world.clock.clone());
         let accepted = self.accepted.clone();
         let transport = status_transport(move |request| Some(accepted.respond(request)));
-        self.world.run_options.notifier = Notifier::with_transport(&config, clock, 1, transport);
+        self.world.options.notifier = Notifier::with_transport(&config, clock, 1, transport);
         self.world.start();
     }
 

@@ -113,7 +113,7 @@ async fn a_resent_event_keeps_its_id_and_its_time() {
         accepted.respond(request);
         None
     });
-    scene.world.run_options.notifier = Notifier::with_transport(&typed, clock, 1, lost);
+    scene.world.options.notifier = Notifier::with_transport(&typed, clock, 1, lost);
     scene.world.run_jobs();
     scene.world.start();
     scene.until("08:02:05").await;

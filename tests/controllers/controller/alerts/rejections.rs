@@ -28,7 +28,7 @@ async fn a_revoked_webhook_gets_an_event_until_it_works_and_one_notice() {
         Some(if request.receiver == "team" && *revoked.lock().unwrap() { 404 } else { accepted.respond(request) })
     });
     let (config, clock) = (serde_json::from_value(config).unwrap(), scene.world.clock.clone());
-    scene.world.run_options.notifier = Notifier::with_transport(&config, clock, 1, transport);
+    scene.world.options.notifier = Notifier::with_transport(&config, clock, 1, transport);
     scene.world.run_jobs_with_pods();
     scene.world.start();
 
@@ -63,7 +63,7 @@ async fn with_team(status: fn(i64) -> Option<u16>) -> Scene {
         Some(accepted.respond(request))
     });
     let (config, clock) = (serde_json::from_value(config).unwrap(), scene.world.clock.clone());
-    scene.world.run_options.notifier = Notifier::with_transport(&config, clock, 1, transport);
+    scene.world.options.notifier = Notifier::with_transport(&config, clock, 1, transport);
     scene.world.run_jobs_with_pods();
     scene.world.start();
     scene

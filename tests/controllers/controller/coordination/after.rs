@@ -23,7 +23,7 @@ async fn pair(api: Api, policy: Value) -> Crowd {
 async fn a_chain_across_both_apis_runs_in_order_with_a_crash_and_without_a_history() {
     for (history, crashes) in [(true, false), (true, true), (false, true)] {
         let mut crowd = Crowd::new(APIS[0]);
-        crowd.run_options.history = history;
+        crowd.options.history = history;
         restart(&mut crowd).await;
         crowd.add("extract", HOURLY, "5m", json!({"jitter": "10m"})).await;
         crowd.add_with("clean", APIS[1].cronjob(HOURLY, "10m", json!({})), json!({"after": "extract"})).await;
@@ -138,7 +138,7 @@ async fn a_missing_upstream_and_a_cycle_hold_the_runs_and_are_named() {
 #[tokio::test(start_paused = true)]
 async fn in_marked_mode_an_upstream_must_be_adopted_or_observed() {
     let mut crowd = Crowd::new(APIS[0]);
-    crowd.run_options.scope = CronJobScope::Marked;
+    crowd.options.scope = CronJobScope::Marked;
     restart(&mut crowd).await;
     // Its annotations are ignored, since the built-in controller runs it.
     crowd.add("extract", HOURLY, "1m", json!({"pause-until": "2027-01-01", "after": "load"})).await;

@@ -2,6 +2,7 @@
 //!
 //! Each CronJob has an earlier Job that is still active, and one run that becomes due. The conditions apply only to that
 //! run, whose Job and Pods have the label [`NUMBER`]. `conditions` draws them, and `comparison` judges the result.
+//! A webhook that hangs tests the rule `webhook-not-overloaded`.
 
 mod comparison;
 mod conditions;

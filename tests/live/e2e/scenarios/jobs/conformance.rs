@@ -2,7 +2,8 @@
 //! 1.36.
 
 use anyhow::ensure;
-use cronjob_controller::jobs::names::{COMPLETION_INDEX, COMPLETION_INDEX_VARIABLE};
+use cronjob_controller::jobs::names::COMPLETION_INDEX_VARIABLE;
+use cronjob_controller::model::COMPLETION_INDEX;
 use futures::TryStreamExt;
 use http::{Method, Request};
 use kube::core::WatchEvent;

@@ -1,16 +1,35 @@
-//! Options for how the controllers start, record and report runs.
+//! The settings of the controllers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::jobs::Mandate;
+use crate::jobs::names::MANAGED_BY_US;
 use crate::model::role::{CronJobScope, CronJobSelector, Observe};
 use crate::notify::Notifier;
+use crate::schedule::Zone;
+use crate::workqueue::RateLimiterConfig;
 
-/// How runs are started, recorded and reported.
+/// How the controllers work, and how they start, record and report runs.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct RunOptions {
+pub struct Options {
+    /// The number of concurrent reconciles in each CronJob controller (`--concurrent-cron-job-syncs`).
+    pub concurrent_syncs: usize,
+    /// The number of shards into which each controller's work queue is split.
+    pub shards: usize,
+    /// The backoff between retries of a key.
+    pub rate_limiter: RateLimiterConfig,
+    /// The time zone of schedules that specify none (`--default-time-zone`).
+    pub local_zone: Zone,
+    /// How long reconciles in flight may continue after shutdown has been requested.
+    pub shutdown_budget: Duration,
+    /// `spec.managedBy` of the `batch/v1` Jobs that the CronJob controller creates (`--job-managed-by`).
+    pub job_managed_by: Option<Arc<str>>,
+    /// Which Jobs the Job controller manages (`--job-controller`, `--job-controller-name`).
+    pub mandate: Mandate,
+    /// The number of concurrent reconciles in the Job controller, and in the TTL controller (`--concurrent-job-syncs`).
+    pub concurrent_job_syncs: usize,
     /// Which CronJobs are reconciled (`--cronjob-controller`).
     pub scope: CronJobScope,
     /// The namespaces that every controller watches (`--namespaces`); empty for all.
@@ -36,17 +55,24 @@ pub struct RunOptions {
     /// Sends notifications and the heartbeat. The default has no receivers.
     pub notifier: Notifier,
     /// The namespace of the controller's Pod. Deleting it stops the controller, so objects there get no finalizer.
-    pub(crate) own_namespace: Option<Arc<str>>,
+    pub own_namespace: Option<Arc<str>>,
 }
 
-impl Default for RunOptions {
+impl Default for Options {
     fn default() -> Self {
-        let hold_jobs_below_ttl = Duration::from_secs(3600);
         Self {
+            concurrent_syncs: 256,
+            shards: 4,
+            rate_limiter: RateLimiterConfig::default(),
+            local_zone: Zone::UTC,
+            shutdown_budget: Duration::from_secs(25),
+            job_managed_by: None,
+            mandate: Mandate::marked(MANAGED_BY_US),
+            concurrent_job_syncs: 128,
             scope: CronJobScope::All,
             namespaces: BTreeSet::new(),
             history: true,
-            hold_jobs_below_ttl,
+            hold_jobs_below_ttl: Duration::from_secs(3600),
             metrics: MetricsSelection::All,
             metrics_limit: 1000,
             observe: Observe::Labelled,
@@ -62,7 +88,6 @@ impl Default for RunOptions {
 
 /// Selects CronJobs by the label `cronjob-controller.dev/metrics`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum MetricsSelection {
     /// All, except where the label is `false`.
     All,
@@ -72,7 +97,7 @@ pub enum MetricsSelection {
     None,
 }
 
-impl RunOptions {
+impl Options {
     pub(super) fn selector(&self) -> CronJobSelector {
         CronJobSelector { scope: self.scope, observe: self.observe }
     }
