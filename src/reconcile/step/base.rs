@@ -70,7 +70,7 @@ fn load_drafts(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outpu
     if let Some(route) = &inputs.route
         && runs.journal.history().reports.unaddressed != Unaddressed::NONE
     {
-        runs.journal.edit_lazily().reports.address(route, now.trunc_subsecs(0));
+        runs.journal.edit_and_flush().reports.address(route, now.trunc_subsecs(0));
     }
     runs.forget_future(*now, base.status.last_schedule_time);
     if schedule.is_new() && !Arc::ptr_eq(cached, base) {
