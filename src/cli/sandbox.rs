@@ -390,6 +390,14 @@ mod tests {
     }
 
     #[test]
+    fn flags_that_both_enable_and_disable_the_job_controller_are_rejected() {
+        let args = parse(&["--job-controller", "--controllers=*,-kubernetes-job"]).unwrap();
+        let error = crate::cli::config::check_flags(args.controller.contradictions_in_sandbox()).unwrap_err();
+        let expected = "--job-controller, --controllers: one flag enables kubernetes-job and the other disables it";
+        assert_eq!(error.to_string(), expected);
+    }
+
+    #[test]
     fn a_zero_speed_a_zero_duration_and_an_invalid_port_are_rejected() {
         for flag in ["--speed=0", "--for=0s", "--port=70000"] {
             assert_eq!(parse(&[flag]).unwrap_err().exit_code(), 2, "{flag}");

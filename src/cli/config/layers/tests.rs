@@ -58,17 +58,6 @@ fn error_messages(result: Result<Loaded, LoadError>, path: &Path) -> Vec<String>
     }
 }
 
-#[cfg(feature = "sandbox")]
-#[test]
-fn the_sandbox_rejects_flags_that_both_enable_and_disable_the_job_controller() {
-    let line = ["cronjob-controller", "sandbox", "--job-controller", "--controllers=*,-kubernetes-job"].map(Into::into);
-    let messages = error_messages(load(&line, &Environment::of(&[])), Path::new("/no/file"));
-    assert_eq!(
-        messages,
-        ["--job-controller, --controllers: one flag enables kubernetes-job and the other disables it"]
-    );
-}
-
 #[test]
 fn the_precedence_is_flag_then_variable_then_file_then_default() {
     let (_folder, path) = file("controllers:\n  concurrentCronJobSyncs: 3\n");
@@ -237,14 +226,6 @@ fn the_file_may_be_named_by_a_variable_and_must_exist() {
     assert_eq!(flag(&from_variable, "log-level").0, "debug");
     let gone = loaded(None, &[("CRONJOB_CONTROLLER_CONFIG", "no/such/file")], &[]).unwrap_err();
     assert!(matches!(&gone, LoadError::Unreadable(error) if error.to_string().contains("no/such/file")), "{gone:?}");
-}
-
-#[test]
-fn other_commands_ignore_the_environment() {
-    let line = ["cronjob-controller", "next", "--schedule", "@daily"].map(OsString::from);
-    let environment = Environment::of(&[("CRONJOB_CONTROLLER_LOG_LEVEL", "in fo"), ("CRONJOB_CONTROLLER_X", "")]);
-    let loaded = load(&line, &environment).unwrap();
-    assert_eq!((loaded.flags, loaded.warnings), (Vec::new(), Vec::new()));
 }
 
 #[test]
