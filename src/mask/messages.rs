@@ -23,8 +23,6 @@ static POLICY_LIST: Pattern = Pattern::new(r"the\x20following\x20policies :? \s+
 static POLICY_NAME: Pattern = Pattern::new(r"^ (?:\x20\x20)? ([\w./-]+ (?: :\x20 [\w.-]+ )?) : (?:\x20|$)");
 /// A line break before an indented line, with the white space around it.
 static FOLD: Pattern = Pattern::new(r"[\x20\t]* \r?\n [\x20\t]+");
-/// The start of a line that begins an entry of a mapping, and so does not continue the line before it.
-static ENTRY: Pattern = Pattern::new(r"\A [\w./-]+ : (?:\s|\z)");
 
 impl Mask {
     /// Masks `message`, and returns what has become of its first `shown_bytes`. `variables` are the names of those that
@@ -71,7 +69,7 @@ struct Fold {
 impl Folds {
     fn of(message: &str) -> Self {
         let (mut folds, mut removed_bytes) = (Vec::new(), 0);
-        for range in FOLD.find_all(message).filter(|range| !ENTRY.is_match(&message[range.end..])) {
+        for range in FOLD.find_all(message) {
             removed_bytes += range.len() - 1;
             folds.push(Fold { unfolded_end: range.end - removed_bytes, range });
         }

@@ -101,10 +101,10 @@ fn a_pattern_also_masks_a_name() {
 #[test]
 fn a_secret_is_masked_although_its_line_is_folded_before_it() {
     for words in ["API_TOKEN:", "password:", "mysqldump --password", "Authorization: Bearer", "DB_PASSWORD ="] {
-        for fold in ["\n    ", "\r\n  ", " \n\t"] {
+        for (fold, end) in [("\n    ", ""), ("\r\n  ", ""), (" \n\t", ""), ("\n    ", ":")] {
             let message = format!(
                 "was blocked due to the following policies \n\nno-plain-password:\n  env: 'validation\n    error: found \
-                 {words}{fold}FAKEpassword60x9abcdef in the template'\n  other-rule: is readable\n"
+                 {words}{fold}FAKEpassword60x9abcdef{end} in the template'\n  other-rule: is readable\n"
             );
             let masked = Mask::default().apply_to_message(&message, message.len(), &[]);
             assert!(!masked.contains("FAKE"), "{masked}");
