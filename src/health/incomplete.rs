@@ -76,6 +76,18 @@ impl Facts<'_> {
         open.chain(with_active_run.map(|progress| progress.id.clone())).collect()
     }
 
+    /// Whether `reason` would open an incident, if `stored` were not already open for a stuck backfill.
+    pub(super) fn is_first_beside_backfill(&self, reason: &HealthReason, stored: &IncidentCondition) -> bool {
+        if stored.ended.is_some() || !self.is_backfill(&stored.run) || self.is_backfill(&reason.notified_run()) {
+            return false;
+        }
+        let kind = reason.health.kind();
+        if kind != NotificationKind::Failed {
+            return !stored.kinds.contains(kind);
+        }
+        stored.notified_at < reason.began && self.history().scheduling.consecutive_failures <= 1
+    }
+
     /// Whether the `stored` condition is about a run of a backfill that has ended, and has left its time outstanding.
     pub(super) fn is_about_lost_backfill(&self, stored: &IncidentCondition) -> bool {
         let is_active = self.active.iter().any(|active| active.run.is(&stored.run));

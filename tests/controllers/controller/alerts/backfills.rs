@@ -282,6 +282,18 @@ async fn a_failed_backfill_does_not_hide_the_next_problem_of_a_scheduled_run_fro
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stuck_backfill_does_not_hide_from_chat_that_scheduled_runs_are_missed() {
+    let cronjob = BATCH.cronjob("0,10,20 8 * * *", "1h", json!({"concurrencyPolicy": "Forbid"}));
+    let scene = Scene::after_run(cronjob, "Complete").await;
+    scene.request("first", &format!("{BAD_DAY}..{BAD_DAY}")).await;
+    create_pod(&scene.world, BATCH, "Pending", no_image()).await;
+    scene.set_job_status(json!({"startTime": today("08:01:01"), "active": 1})).await;
+    scene.until("08:22:00").await;
+    assert_eq!(scene.chat(), ["is stuck", "missed a run"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_backfill_that_goes_on_failing_between_scheduled_successes_is_posted_at_its_first_failure_and_its_end() {
     let scene = Scene::after_run(BATCH.cronjob(MINUTELY, "1h", json!({})), "Complete").await;
     scene.request("minutes", "2026-02-01T00:00..2026-02-01T00:24").await;
