@@ -207,10 +207,22 @@ fn an_upstream_with_missed_runs_all_gets_no_backfill_of_a_time_that_starts_by_it
     for (upstream, expected) in [
         (oom_killed(), "backfill extract -n n --failed"),
         (suspended, "To let extract catch up, which releases this run: resume extract -n n"),
-        (running, "Start no other run. A success of extract for that time releases this one."),
+        (running, "Start no other run. A success of extract for Mon 2026-03-02 09:00 UTC releases this one."),
     ] {
         let snapshot = first_of(&[waiting("load", "extract"), upstream.annotated("missed-runs", "all")]);
         let lines = lines(snapshot.explain(as_of("09:30"), None, &Evidence::default()));
         assert!(lines.last().is_some_and(|line| line.ends_with(expected)), "{expected}: {lines:#?}");
     }
+}
+
+#[test]
+fn a_dependent_with_missed_runs_all_is_told_of_the_oldest_time_that_it_waits_for() {
+    let extract = named("extract", json!({})).annotated("missed-runs", "all");
+    let mut extract = started(extract, "09:00", true);
+    extract = extract.job("10:00", Some(("Complete", "10:05"))).job("11:00", Some(("Complete", "11:05")));
+    extract.cronjob["status"]["lastScheduleTime"] = json!(at("11:00"));
+    let snapshot = first_of(&[waiting("load", "extract").annotated("missed-runs", "all"), extract]);
+    let lines = lines(snapshot.explain(as_of("11:30"), None, &Evidence::default()));
+    let expected = "A success of extract for Mon 2026-03-02 09:00 UTC releases this one.";
+    assert!(lines.last().is_some_and(|line| line.ends_with(expected)), "{lines:#?}");
 }
