@@ -133,6 +133,9 @@ pub(crate) async fn backfill_failed(
         target.announce(&why_nothing_is_requested(&plan, &range));
         return Ok(times);
     };
+    if let Some(warning) = target.snapshot.warning_of_done_work(target.as_of, first..=last) {
+        target.warn(&warning);
+    }
     // The same command may be running a second time.
     let (snapshot, as_of) = (target.snapshot.clone(), target.as_of);
     let is_needed = |live: &CronJobRecord| {

@@ -38,7 +38,9 @@ impl History {
     /// Drops the oldest entries beyond `kept`.
     pub(crate) fn trim(&mut self, kept: usize) {
         let succeeded = self.succeeded_through();
-        for record in self.log.runs.drain(..self.log.runs.len().saturating_sub(kept)) {
+        let dropped = self.log.runs.len().saturating_sub(kept);
+        self.remember_doubtful(dropped);
+        for record in self.log.runs.drain(..dropped) {
             self.log.trimmed_through = self.log.trimmed_through.max(record.last());
             self.log.trimmed_ends.add(&record);
             self.log.days.count(&record);
@@ -54,6 +56,25 @@ impl History {
             self.log.dropped_success = succeeded;
         }
         self.log.runs.shrink_to_fit();
+    }
+
+    /// Updates `dropped_doubtful` for the oldest entries, of which this many are about to be `dropped`.
+    fn remember_doubtful(&mut self, dropped: usize) {
+        let Some(outstanding) = &self.log.outstanding else { return };
+        let mut times = Vec::new();
+        if let Some(&(first, last)) = self.log.dropped_doubtful.as_deref() {
+            times.extend(outstanding.times_within(first..=last));
+        }
+        for record in &self.log.runs[..dropped] {
+            if let RunRecord::Finished(run) = record
+                && run.cause.as_ref().is_some_and(|cause| cause.may_have_done_work())
+                && outstanding.contains(run.at)
+            {
+                times.push(run.at);
+            }
+        }
+        let bounds = times.iter().copied().min().zip(times.iter().copied().max());
+        self.log.dropped_doubtful = bounds.map(Box::new);
     }
 
     /// Returns false if `run` may have had an entry that was dropped.

@@ -93,7 +93,7 @@ fn no_command_is_advised_while_a_failed_run_or_backfill_may_have_done_its_work()
         with_sidecar(backfilled("again", "06:00", "07:30", "failed")),
     ]);
     for (set, doubtful) in [
-        (Value::Null, Some("06:00")),
+        (Value::Null, Some("05:00")),
         (stored_set(&["06:00", "07:00"]), Some("06:00")),
         (stored_set(&["05:00", "07:00"]), Some("05:00")),
         (stored_set(&["07:00"]), None),

@@ -275,6 +275,14 @@ async fn no_command_is_advised_until_a_time_whose_work_may_be_done_is_dismissed(
     let rerun = user.expect(0, "trigger --failed --yes").await;
     assert!(rerun.contains("may have done its work") && !rerun.contains("backfill task"), "{rerun}");
 
+    // Later runs push its entry out of the history.
+    user.expect(0, "backfill task --from 2025-12-01 --to 2025-12-12").await;
+    user.cluster.pass_until_idle().await;
+    assert!(!user.expect(0, "history task").await.contains("Sidecar"));
+    assert_eq!(user.advised_changes("task").await, [""; 0]);
+    let dry_run = user.expect(0, &format!("{BACKFILL_FAILED} --dry-run")).await;
+    assert_shows(&dry_run, &["Fri 2026-01-09 02:00 UTC had finished, so it may have done its work"]);
+
     user.expect(0, "dismiss task --from 2026-01-09 --to 2026-01-09").await;
     assert_eq!(user.advised_changes("task").await, [BACKFILL_FAILED]);
     user.cluster.end().await;
