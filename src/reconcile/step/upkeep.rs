@@ -211,8 +211,11 @@ impl Phase for SyncStatus {
 /// Collects the CronJob's Jobs, and applies the writes that the caches do not show yet.
 fn collect_jobs(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> RequestedRuns {
     let lacks_history = drafts.memory.runs.journal.is_blank();
-    begin_to_track(inputs, &mut drafts.memory.runs.journal);
     let (children, never_cached) = drafts.memory.writes.children(inputs.cache, &inputs.base, inputs.now);
+    // A CronJob without a history and without Jobs needs no memory for a history yet.
+    if !lacks_history || !children.is_empty() {
+        begin_to_track(inputs, &mut drafts.memory.runs.journal);
+    }
     // Add what earlier reconciles could not write.
     drafts.status.raise_times(drafts.memory.started(), drafts.memory.writes.unwritten_success());
     if let Some(at) = never_cached {
