@@ -12,8 +12,7 @@ use super::create::{Launch, jobs_to_replace};
 use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outcomes::observe;
-use super::outputs::Outputs;
-use super::phase::{Flow, Next, Phase, Purpose};
+use super::phase::{Flow, Next, Phase, PhaseContext, Purpose};
 use super::preconditions::check_preconditions;
 use super::skips::{policy_reason, skip_before, skip_through};
 use super::status::StatusDraft;
@@ -27,28 +26,22 @@ use crate::schedule::{Missed, MissedKind};
 pub(super) struct StartScheduled(Launch);
 
 impl StartScheduled {
-    pub(super) fn begin(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Flow<Self> {
-        let (pending_runs, due) = check_preconditions(inputs, drafts, outputs)?;
-        let Some(at) = admit(inputs, drafts, outputs, &pending_runs, due) else {
-            return Break(outputs.stop_with_timer());
+    pub(super) fn begin(cx: &mut PhaseContext<'_, '_>) -> Flow<Self> {
+        let (pending_runs, due) = check_preconditions(cx)?;
+        let Some(at) = admit(cx, &pending_runs, due) else {
+            return Break(cx.outputs.stop_with_timer());
         };
-        Continue(Self(Launch::new(RunId::Scheduled(at), jobs_to_replace(inputs, &drafts.status, outputs))))
+        Continue(Self(Launch::new(RunId::Scheduled(at), jobs_to_replace(cx.inputs, &cx.drafts.status, cx.outputs))))
     }
 }
 
 impl Phase for StartScheduled {
-    fn advance(&mut self, inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Next {
-        self.0.advance(inputs, drafts, outputs)
+    fn advance(&mut self, cx: &mut PhaseContext<'_, '_>) -> Next {
+        self.0.advance(cx)
     }
 
-    fn on_response(
-        &mut self,
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        response: ReconcileResponse,
-    ) -> Flow {
-        self.0.on_response(inputs, drafts, outputs, response)
+    fn on_response(&mut self, cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Flow {
+        self.0.on_response(cx, response)
     }
 
     fn purpose(&self) -> Purpose<'_> {
@@ -60,63 +53,55 @@ impl Phase for StartScheduled {
 const TIME_TO_START: TimeDelta = TimeDelta::seconds(30);
 
 /// Returns the scheduled time of the run to start, and records what happens to the other pending runs.
-fn admit(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    pending_runs: &PendingRuns,
-    due: Missed,
-) -> Option<WallTime> {
-    let missed_runs = inputs.base.policy().missed_runs;
-    if inputs.base.policy.is_some() && skip_by_policy(inputs, drafts, outputs, pending_runs) {
-        end_block(inputs, drafts);
+fn admit(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns, due: Missed) -> Option<WallTime> {
+    let missed_runs = cx.inputs.base.policy().missed_runs;
+    if cx.inputs.base.policy.is_some() && skip_by_policy(cx, pending_runs) {
+        end_block(cx.inputs, cx.drafts);
         return None;
     }
     let Some(newest) = due.newest else {
-        report_miss(inputs, drafts, outputs, pending_runs);
-        end_block(inputs, drafts);
+        report_miss(cx, pending_runs);
+        end_block(cx.inputs, cx.drafts);
         return None;
     };
     if due.kind == MissedKind::Many && missed_runs == MissedRuns::Latest {
-        observe(inputs, drafts, outputs, newest, Observation::ManyMissed);
+        observe(cx, newest, Observation::ManyMissed);
     }
     let at = pending_runs.oldest_to_catch_up(&mut Budget::full()).unwrap_or(newest);
-    if is_recorded(inputs, &drafts.status, at) || pending_runs.is_taken(at) {
+    if is_recorded(cx.inputs, &cx.drafts.status, at) || pending_runs.is_taken(at) {
         return None;
     }
-    skip_before(inputs, drafts, outputs, pending_runs, at);
-    if !follows_upstreams(inputs, drafts, outputs, pending_runs, at) {
+    skip_before(cx, pending_runs, at);
+    if !follows_upstreams(cx, pending_runs, at) {
         return None;
     }
-    let blocker = at_capacity(inputs, &drafts.status);
+    let blocker = at_capacity(cx.inputs, &cx.drafts.status);
     // A blocked run waits anyway, unless `missed-runs: skip` would skip it at once. In that case the Job that
     // blocks it may already have ended, with its status write still queued in the Job controller.
     let age = if blocker.is_none() { LASTING_OVERLOAD } else { TOLERATED_DELAY };
-    if (blocker.is_none() || missed_runs == MissedRuns::Skip)
-        && waits_for_backlog(inputs, drafts, outputs, pending_runs, at, age)
-    {
+    if (blocker.is_none() || missed_runs == MissedRuns::Skip) && waits_for_backlog(cx, pending_runs, at, age) {
         return None;
     }
     if let Some(cause) = blocker {
-        observe(inputs, drafts, outputs, at, Observation::Blocked(cause));
+        observe(cx, at, Observation::Blocked(cause));
         if missed_runs == MissedRuns::Skip {
-            close(inputs, drafts, outputs, pending_runs, at);
+            close(cx, pending_runs, at);
         }
         return None;
     }
-    let replaces = inputs.base.spec.policy == Policy::Replace && !drafts.status.active().is_empty();
-    if replaces && let Some(until) = end_of_failover_wait(inputs, pending_runs, at) {
-        outputs.requeue_by(Some(until));
+    let replaces = cx.inputs.base.spec.policy == Policy::Replace && !cx.drafts.status.active().is_empty();
+    if replaces && let Some(until) = end_of_failover_wait(cx.inputs, pending_runs, at) {
+        cx.outputs.requeue_by(Some(until));
         return None;
     }
-    let may_start = !matches!(missed_runs, MissedRuns::All { .. }) || may_catch_up(inputs, drafts, newest);
-    if !may_start || !has_slot(inputs, drafts, outputs, &RunId::Scheduled(at)) {
+    let may_start = !matches!(missed_runs, MissedRuns::All { .. }) || may_catch_up(cx.inputs, cx.drafts, newest);
+    if !may_start || !has_slot(cx, &RunId::Scheduled(at)) {
         return None;
     }
     // This check is the last, so that a run whose wait outlasts a change freeze starts, however often the CronJob
     // is reconciled meanwhile.
-    if pending_runs.is_frozen(inputs.time) {
-        skip_for(inputs, drafts, outputs, pending_runs, at, Reason::Calendar.into());
+    if pending_runs.is_frozen(cx.inputs.time) {
+        skip_for(cx, pending_runs, at, Reason::Calendar.into());
         return None;
     }
     Some(at)
@@ -138,51 +123,33 @@ fn end_of_failover_wait(inputs: &Inputs<'_>, pending_runs: &PendingRuns, at: Wal
 }
 
 /// Skips the run scheduled at `at` for good, for a `cause` that cannot be derived later.
-pub(super) fn skip_for(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    pending_runs: &PendingRuns,
-    at: WallTime,
-    cause: SkipCause,
-) {
-    observe(inputs, drafts, outputs, at, Observation::Blocked(cause));
-    close(inputs, drafts, outputs, pending_runs, at);
-    drafts.memory.runs.journal.set_blocked(None);
+pub(super) fn skip_for(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns, at: WallTime, cause: SkipCause) {
+    observe(cx, at, Observation::Blocked(cause));
+    close(cx, pending_runs, at);
+    cx.drafts.memory.runs.journal.set_blocked(None);
     // Under `missed-runs: all`, a later run may be pending.
-    outputs.requeue_by(Some(inputs.now).filter(|_| pending_runs.newest() > Some(at)));
+    cx.outputs.requeue_by(Some(cx.inputs.now).filter(|_| pending_runs.newest() > Some(at)));
 }
 
 /// Returns whether no run starts because a policy annotation, such as an exclusion or a pause, skips the newest.
-fn skip_by_policy(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    pending_runs: &PendingRuns,
-) -> bool {
+fn skip_by_policy(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns) -> bool {
     let Some(newest) = pending_runs.newest().filter(|at| !pending_runs.is_taken(*at)) else { return false };
-    let Some(reason) = policy_reason(inputs, drafts, pending_runs, newest) else { return false };
+    let Some(reason) = policy_reason(cx.inputs, cx.drafts, pending_runs, newest) else { return false };
     if reason == Reason::Calendar && pending_runs.candidate(&mut Budget::full()).is_some() {
         return false;
     }
     match pending_runs.oldest_to_catch_up(&mut Budget::full()).filter(|_| reason != Reason::Failures) {
         // Skips are recorded in order, so this one has to wait for the older runs.
-        Some(owed) => skip_before(inputs, drafts, outputs, pending_runs, owed),
-        None => close(inputs, drafts, outputs, pending_runs, newest),
+        Some(owed) => skip_before(cx, pending_runs, owed),
+        None => close(cx, pending_runs, newest),
     }
     true
 }
 
 /// Skips the runs up to `at` for good, even if the policy is removed later.
-fn close(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    pending_runs: &PendingRuns,
-    at: WallTime,
-) {
-    skip_through(inputs, drafts, outputs, pending_runs, at);
-    drafts.memory.runs.note(at, Observation::Closed);
+fn close(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns, at: WallTime) {
+    skip_through(cx, pending_runs, at);
+    cx.drafts.memory.runs.note(at, Observation::Closed);
 }
 
 /// Whether the next run may start under `missed-runs: all`. Each run is recorded in the status before the next
@@ -202,14 +169,14 @@ pub(super) fn at_capacity(inputs: &Inputs<'_>, status: &StatusDraft) -> Option<S
 
 /// Handles pending runs that are all past their deadline. The newest is reported as missed, unless active Jobs
 /// blocked it (rule `miss-speaks`).
-fn report_miss(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs, pending_runs: &PendingRuns) {
+fn report_miss(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns) {
     let Some(at) = pending_runs.newest().filter(|at| !pending_runs.is_taken(*at)) else { return };
-    skip_through(inputs, drafts, outputs, pending_runs, at);
-    let recorded = drafts.history().skipped_at(at).map(|runs| runs.cause.clone());
-    let blocked = at_capacity(inputs, &drafts.status)
-        .filter(|_| inputs.no_leader_since(at).is_none())
+    skip_through(cx, pending_runs, at);
+    let recorded = cx.drafts.history().skipped_at(at).map(|runs| runs.cause.clone());
+    let blocked = at_capacity(cx.inputs, &cx.drafts.status)
+        .filter(|_| cx.inputs.no_leader_since(at).is_none())
         .or(recorded.filter(|cause| cause.reason.is_concurrency()));
-    observe(inputs, drafts, outputs, at, blocked.map_or(Observation::Expired, Observation::Blocked));
+    observe(cx, at, blocked.map_or(Observation::Expired, Observation::Blocked));
 }
 
 /// Clears the recorded reason why runs are blocked, because no run is waiting. A concurrency limit stays while it

@@ -14,6 +14,7 @@ use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outcomes::observe;
 use super::outputs::Outputs;
+use super::phase::PhaseContext;
 use crate::model::{Reason, WallTime};
 use crate::plan::PendingRuns;
 use crate::reconcile::ledger::Observation;
@@ -31,22 +32,20 @@ const LONGEST_DELETION_WAIT: TimeDelta = TimeDelta::seconds(60);
 /// Returns whether the run at `at` waits for a reconcile of the Job controller that was queued for `age` when the
 /// run became due, and records that.
 pub(super) fn waits_for_backlog(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
+    cx: &mut PhaseContext<'_, '_>,
     pending_runs: &PendingRuns,
     at: WallTime,
     age: TimeDelta,
 ) -> bool {
-    let Some(since) = inputs.backlog_since else { return false };
+    let Some(since) = cx.inputs.backlog_since else { return false };
     let queued_before = shifted(pending_runs.start_time(at), -age);
     let end = end_of_wait(pending_runs, at);
-    if since >= queued_before || end.is_some_and(|end| end <= inputs.now) {
+    if since >= queued_before || end.is_some_and(|end| end <= cx.inputs.now) {
         return false;
     }
-    outputs.awaits_backlog_before = Some(queued_before);
-    outputs.requeue_by(end);
-    observe(inputs, drafts, outputs, at, Observation::Blocked(Reason::Backlog.into()));
+    cx.outputs.awaits_backlog_before = Some(queued_before);
+    cx.outputs.requeue_by(end);
+    observe(cx, at, Observation::Blocked(Reason::Backlog.into()));
     true
 }
 
@@ -90,21 +89,21 @@ pub(super) fn end_of_deletion_wait(inputs: &Inputs<'_>, drafts: &Drafts<'_>, at:
 }
 
 /// Returns whether the next run has waited for the status write that has just succeeded, and records that.
-pub(super) fn has_delayed_next_run(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> bool {
-    if inputs.time - inputs.now <= TOLERATED_DELAY
-        || inputs.base.spec.suspend
-        || at_capacity(inputs, &drafts.status).is_some()
+pub(super) fn has_delayed_next_run(cx: &mut PhaseContext<'_, '_>) -> bool {
+    if cx.inputs.time - cx.inputs.now <= TOLERATED_DELAY
+        || cx.inputs.base.spec.suspend
+        || at_capacity(cx.inputs, &cx.drafts.status).is_some()
     {
         return false;
     }
-    let Some(pending_runs) = drafts.valid_pending_runs(inputs) else { return false };
+    let Some(pending_runs) = cx.drafts.valid_pending_runs(cx.inputs) else { return false };
     let Some(at) = pending_runs.next_scheduled() else { return false };
-    let has_waited = inputs.time - pending_runs.start_time(at) > TOLERATED_DELAY;
+    let has_waited = cx.inputs.time - pending_runs.start_time(at) > TOLERATED_DELAY;
     // A run that is held for another reason would not have started either.
-    if !has_waited || drafts.history().scheduling.blocked.is_some() {
+    if !has_waited || cx.drafts.history().scheduling.blocked.is_some() {
         return false;
     }
-    observe(inputs, drafts, outputs, at, Observation::Blocked(Reason::Backlog.into()));
+    observe(cx, at, Observation::Blocked(Reason::Backlog.into()));
     true
 }
 

@@ -8,7 +8,7 @@ use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outputs::Outputs;
 use super::persist::on_history_contested;
-use super::phase::NewBase;
+use super::phase::{NewBase, PhaseContext};
 use crate::model::{Role, Unaddressed};
 use crate::plan::{CronJobObject, Plan};
 use crate::reconcile::memory::Memory;
@@ -16,7 +16,7 @@ use crate::reconcile::memory::Memory;
 /// Completes the plan of the copy that the reconcile begins with, and starts the drafts from that copy.
 pub(super) fn load_first(inputs: &mut Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
     check_chain(inputs, drafts);
-    load_drafts(inputs, drafts, outputs);
+    load_drafts(&mut PhaseContext { inputs, drafts, outputs });
     keep_jitter(&mut inputs.plan, drafts.memory);
 }
 
@@ -26,7 +26,7 @@ pub(super) fn load_newer(inputs: &mut Inputs<'_>, drafts: &mut Drafts<'_>, outpu
         NewBase::Written(cronjob) => replan(inputs, drafts, cronjob),
         NewBase::Live(cronjob) => {
             replan(inputs, drafts, cronjob);
-            load_drafts(inputs, drafts, outputs);
+            load_drafts(&mut PhaseContext { inputs, drafts, outputs });
             keep_jitter(&mut inputs.plan, drafts.memory);
         }
     }
@@ -52,30 +52,30 @@ fn keep_jitter(plan: &mut Plan, memory: &Memory) {
 }
 
 /// Loads the status times, the stored run history and the schedule of `base`.
-fn load_drafts(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
-    let Inputs { base, cached, local, now, .. } = inputs;
-    if drafts.memory.runs.journal.is_contested(&base.history, *now) {
-        on_history_contested(inputs, drafts.memory, outputs);
+fn load_drafts(cx: &mut PhaseContext<'_, '_>) {
+    let Inputs { base, cached, local, now, .. } = cx.inputs;
+    if cx.drafts.memory.runs.journal.is_contested(&base.history, *now) {
+        on_history_contested(cx.inputs, cx.drafts.memory, cx.outputs);
     }
-    if drafts.memory.schedule.is_new()
-        && inputs.role(drafts.memory) == Role::Observes
+    if cx.drafts.memory.schedule.is_new()
+        && cx.inputs.role(cx.drafts.memory) == Role::Observes
         && let Some(cutoff) = base.unstored_edit(*now)
     {
-        drafts.memory.set_cutoff(Some(cutoff));
+        cx.drafts.memory.set_cutoff(Some(cutoff));
     }
-    let (runs, schedule) = (&mut drafts.memory.runs, &mut drafts.memory.schedule);
-    if inputs.reads_history && runs.journal.load(&base.history) {
+    let (runs, schedule) = (&mut cx.drafts.memory.runs, &mut cx.drafts.memory.schedule);
+    if cx.inputs.reads_history && runs.journal.load(&base.history) {
         schedule.restore(base, runs.journal.history().scheduling.cutoff, *local);
     }
-    if let Some(route) = &inputs.route
+    if let Some(route) = &cx.inputs.route
         && runs.journal.history().reports.unaddressed != Unaddressed::NONE
     {
         runs.journal.edit_and_flush().reports.address(route, now.trunc_subsecs(0));
     }
     runs.forget_future(*now, base.status.last_schedule_time);
     if schedule.is_new() && !Arc::ptr_eq(cached, base) {
-        schedule.follow(cached, inputs.edit.as_deref(), *local, *now);
+        schedule.follow(cached, cx.inputs.edit.as_deref(), *local, *now);
     }
-    schedule.follow(base, inputs.edit.as_deref(), *local, *now);
-    drafts.status.load_times(&base.status);
+    schedule.follow(base, cx.inputs.edit.as_deref(), *local, *now);
+    cx.drafts.status.load_times(&base.status);
 }

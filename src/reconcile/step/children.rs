@@ -3,11 +3,10 @@
 use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 
-use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outcomes::{add_active, mark_started, observe_end, observe_gone};
 use super::outputs::Outputs;
-use super::phase::{Flow, Stop};
+use super::phase::{Flow, PhaseContext, Stop};
 use super::upkeep::{Task, emit_upkeep};
 use super::{cronjob_of, job_of};
 use crate::model::{EventType, Finish, Job, WallTime};
@@ -20,21 +19,20 @@ use crate::reconcile::request::ReconcileResponse;
 /// Compares one child with the status. A finished Job is recorded at once. For an unfinished Job that `active`
 /// lacks, the CronJob is read from the API server, once for all such Jobs (rule `strangers-read-once`).
 pub(super) fn check_child(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
+    cx: &mut PhaseContext<'_, '_>,
     job: &Arc<Job>,
     finished: bool,
     unknown: bool,
     live: Option<&Arc<CronJobObject>>,
 ) -> Option<Task> {
     match job.finish {
-        Some(finish) if finished => on_job_finished(inputs, drafts, outputs, job, finish),
+        Some(finish) if finished => on_job_finished(cx, job, finish),
         // The Job of a manual run or a backfill that this controller has deleted, and that its finalizer still holds.
-        None if job.deleting && job.scheduled_time.is_none() && !inputs.base.policy().requests.is_empty() => {}
-        None if unknown && !drafts.status.is_active(&job.uid) => match live {
-            Some(live) => return resolve_unlisted_child(inputs, drafts, outputs, job, live),
-            None if own_run(inputs, drafts.memory, job).is_none() && drafts.memory.writes.was_checked(&job.uid) => {}
+        None if job.deleting && job.scheduled_time.is_none() && !cx.inputs.base.policy().requests.is_empty() => {}
+        None if unknown && !cx.drafts.status.is_active(&job.uid) => match live {
+            Some(live) => return resolve_unlisted_child(cx, job, live),
+            None if own_run(cx.inputs, cx.drafts.memory, job).is_none()
+                && cx.drafts.memory.writes.was_checked(&job.uid) => {}
             None => return Some(Task::ReadCronJob(job.clone())),
         },
         _ => {}
@@ -43,25 +41,19 @@ pub(super) fn check_child(
 }
 
 /// Records a finished Job in the run history and in the status.
-pub(super) fn on_job_finished(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    job: &Job,
-    finish: Finish,
-) {
-    observe_end(inputs, drafts, outputs, job);
-    if drafts.status.is_active(&job.uid) {
-        drafts.status.drop_active(&job.uid);
-        let message = (inputs.profile.texts.saw_completed)(job, finish);
-        emit_upkeep(inputs, outputs, EventType::Normal, "SawCompletedJob", message);
+pub(super) fn on_job_finished(cx: &mut PhaseContext<'_, '_>, job: &Job, finish: Finish) {
+    observe_end(cx, job);
+    if cx.drafts.status.is_active(&job.uid) {
+        cx.drafts.status.drop_active(&job.uid);
+        let message = (cx.inputs.profile.texts.saw_completed)(job, finish);
+        emit_upkeep(cx.inputs, cx.outputs, EventType::Normal, "SawCompletedJob", message);
     }
-    let unrecorded = unrecorded_run(inputs, drafts.memory, job, drafts.status.last_schedule_time());
-    if let Some(at) = unrecorded.and_then(|_| own_run(inputs, drafts.memory, job)) {
-        mark_started(inputs, drafts, outputs, at);
+    let unrecorded = unrecorded_run(cx.inputs, cx.drafts.memory, job, cx.drafts.status.last_schedule_time());
+    if let Some(at) = unrecorded.and_then(|_| own_run(cx.inputs, cx.drafts.memory, job)) {
+        mark_started(cx, at);
     }
     if job.succeeded {
-        drafts.status.record_success(job.completion_time);
+        cx.drafts.status.record_success(job.completion_time);
     }
 }
 
@@ -97,61 +89,53 @@ pub(super) fn on_live_cronjob(
 /// Handles an unfinished Job that `active` lacks. If the live CronJob lists it, the cached one was stale. Otherwise
 /// the Job is either a run of ours that the status has lost, or an unexpected Job, which gets a Warning.
 pub(super) fn resolve_unlisted_child(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
+    cx: &mut PhaseContext<'_, '_>,
     job: &Arc<Job>,
     live: &Arc<CronJobObject>,
 ) -> Option<Task> {
     if live.status.active.iter().any(|reference| reference.uid == job.uid) {
         return Some(Task::SwitchToLive(live.clone()));
     }
-    if let Some(at) = own_run(inputs, drafts.memory, job) {
-        if drafts.memory.writes.was_checked(&job.uid) {
-            add_active(inputs, drafts, outputs, job, at);
+    if let Some(at) = own_run(cx.inputs, cx.drafts.memory, job) {
+        if cx.drafts.memory.writes.was_checked(&job.uid) {
+            add_active(cx, job, at);
         } else {
             return Some(Task::CheckUnlisted(job.clone()));
         }
-    } else if drafts.memory.writes.on_checked(&job.uid) {
-        let (reason, message) = (inputs.profile.texts.unknown_job)(job);
-        emit_upkeep(inputs, outputs, EventType::Warning, reason, message);
+    } else if cx.drafts.memory.writes.on_checked(&job.uid) {
+        let (reason, message) = (cx.inputs.profile.texts.unknown_job)(job);
+        emit_upkeep(cx.inputs, cx.outputs, EventType::Warning, reason, message);
     }
     None
 }
 
 /// Handles the GET of a run's Job that `active` lacks, and lists it again if it is still running. The GET is needed
 /// because the Job cache may be stale: a Job that has finished was rightly removed, and must not block other runs.
-pub(super) fn on_unlisted_run_read(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    job: &Arc<Job>,
-    response: ReconcileResponse,
-) -> Flow {
-    let Some(at) = own_run(inputs, drafts.memory, job) else { return Continue(()) };
+pub(super) fn on_unlisted_run_read(cx: &mut PhaseContext<'_, '_>, job: &Arc<Job>, response: ReconcileResponse) -> Flow {
+    let Some(at) = own_run(cx.inputs, cx.drafts.memory, job) else { return Continue(()) };
     let found = match job_of(response) {
         Ok(found) => Some(found).filter(|found| found.uid == job.uid),
         Err(failure) if failure.is_not_found() => None,
         // The Job exists but cannot be decoded, so use the cached copy (rule `unreadable-job-stays`).
         Err(failure) if failure.is_unreadable() => {
-            outputs.report_unreadable(failure);
+            cx.outputs.report_unreadable(failure);
             Some(job.clone())
         }
-        Err(failure) => return Break(outputs.fail(StepError::of(&failure))),
+        Err(failure) => return Break(cx.outputs.fail(StepError::of(&failure))),
     };
     match found {
         Some(run) => match run.finish {
-            Some(finish) => on_job_finished(inputs, drafts, outputs, &run, finish),
+            Some(finish) => on_job_finished(cx, &run, finish),
             None => {
-                drafts.memory.writes.on_checked(&job.uid);
-                add_active(inputs, drafts, outputs, &run, at);
+                cx.drafts.memory.writes.on_checked(&job.uid);
+                add_active(cx, &run, at);
             }
         },
         None => {
-            drafts.memory.writes.on_deleted(&job.uid);
-            if drafts.status.last_schedule_time() < Some(at) {
-                mark_started(inputs, drafts, outputs, at);
-                observe_gone(inputs, drafts, outputs, at);
+            cx.drafts.memory.writes.on_deleted(&job.uid);
+            if cx.drafts.status.last_schedule_time() < Some(at) {
+                mark_started(cx, at);
+                observe_gone(cx, at);
             }
         }
     }

@@ -6,12 +6,11 @@ use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 
 use super::children::{on_job_finished, own_run, run_of};
-use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::job_of;
 use super::outcomes::{add_active, observe_gone, scheduled_time};
 use super::outputs::Outputs;
-use super::phase::Flow;
+use super::phase::{Flow, PhaseContext};
 use super::upkeep::emit_upkeep;
 use crate::model::{Job, ObjectReference, Uid};
 use crate::reconcile::call::StepError;
@@ -20,31 +19,31 @@ use crate::schedule::quote;
 
 /// Initializes `active` from the status of `base`. Entries without a name or a uid are dropped, because a GET
 /// without a name would list all Jobs (rule `nameless-entry-dropped`).
-pub(super) fn list_active(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
-    let mut entries = inputs.base.status.active.clone();
+pub(super) fn list_active(cx: &mut PhaseContext<'_, '_>) {
+    let mut entries = cx.inputs.base.status.active.clone();
     // The status write that removed the entries of deleted Jobs may have failed.
-    entries.retain(|entry| !drafts.memory.writes.has_deleted(&entry.uid));
+    entries.retain(|entry| !cx.drafts.memory.writes.has_deleted(&entry.uid));
     if entries.iter().any(|entry| entry.name.is_empty()) {
-        name_children(&drafts.children, &mut entries);
+        name_children(&cx.drafts.children, &mut entries);
     }
     let refers = |entry: &ObjectReference| !entry.name.is_empty() && !entry.uid.is_empty();
     let (entries, nameless): (Vec<_>, Vec<_>) = entries.into_iter().partition(refers);
-    let is_corrected = entries != inputs.base.status.active;
-    drafts.status.load_active(entries, is_corrected);
+    let is_corrected = entries != cx.inputs.base.status.active;
+    cx.drafts.status.load_active(entries, is_corrected);
     for entry in nameless {
-        report_stale_entry(inputs, outputs, (inputs.profile.texts.gone_from_active)(&entry));
+        report_stale_entry(cx.inputs, cx.outputs, (cx.inputs.profile.texts.gone_from_active)(&entry));
     }
 }
 
 /// Puts the Job of the last run back into `active` if no stored status records that run yet. The next write
 /// advances `lastScheduleTime`. Without the entry, the run would then look finished, and the next leader could
 /// start another one next to it.
-pub(super) fn list_unrecorded(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
-    let Some(at) = drafts.memory.runs.unpersisted_active() else { return };
-    let is_run = |job: &&Arc<Job>| job.finish.is_none() && run_of(inputs, drafts.memory, job) == Some(at);
-    let unlisted = drafts.children.iter().find(is_run).filter(|job| !drafts.status.is_active(&job.uid)).cloned();
+pub(super) fn list_unrecorded(cx: &mut PhaseContext<'_, '_>) {
+    let Some(at) = cx.drafts.memory.runs.unpersisted_active() else { return };
+    let is_run = |job: &&Arc<Job>| job.finish.is_none() && run_of(cx.inputs, cx.drafts.memory, job) == Some(at);
+    let unlisted = cx.drafts.children.iter().find(is_run).filter(|job| !cx.drafts.status.is_active(&job.uid)).cloned();
     if let Some(job) = unlisted {
-        add_active(inputs, drafts, outputs, &job, at);
+        add_active(cx, &job, at);
     }
 }
 
@@ -61,39 +60,34 @@ fn name_children(children: &[Arc<Job>], entries: &mut [ObjectReference]) {
 
 /// Checks whether the Job of an entry that matches no child still exists. Returns a GET if the cache cannot decide
 /// that. No request is needed if the watch has shown that the Job is gone.
-pub(super) fn check_reference(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    reference: &ObjectReference,
-) -> Option<ReconcileRequest> {
-    let key = inputs.key_of(reference);
-    let gets_live = inputs.profile.gets_active_jobs_live;
-    let cached = if gets_live { None } else { drafts.memory.writes.job(inputs.cache, &key) };
+pub(super) fn check_reference(cx: &mut PhaseContext<'_, '_>, reference: &ObjectReference) -> Option<ReconcileRequest> {
+    let key = cx.inputs.key_of(reference);
+    let gets_live = cx.inputs.profile.gets_active_jobs_live;
+    let cached = if gets_live { None } else { cx.drafts.memory.writes.job(cx.inputs.cache, &key) };
     if let Some(job) = cached.as_ref().filter(|job| job.uid == reference.uid) {
-        end_if_disowned(inputs, drafts, outputs, job);
+        end_if_disowned(cx, job);
         return None;
     }
     // A stale cache may lack the Job, or have an earlier Job with the same name (rule `late-cache-asks`). A cache
     // that does not report its version has to be trusted.
-    let may_get = gets_live || inputs.cache.version().is_some();
-    if may_get && !inputs.cache.knows_gone(&key, &reference.uid, &reference.resource_version) {
+    let may_get = gets_live || cx.inputs.cache.version().is_some();
+    if may_get && !cx.inputs.cache.knows_gone(&key, &reference.uid, &reference.resource_version) {
         return Some(ReconcileRequest::GetJob { key });
     }
     match cached.map(|job| job.uid.clone()) {
-        None => drop_missing(inputs, drafts, outputs, reference),
+        None => drop_missing(cx, reference),
         Some(actual) => {
             report_stale_entry(
-                inputs,
-                outputs,
+                cx.inputs,
+                cx.outputs,
                 format!(
                     "Active job reference {} points to a different UID (expected: {}, actual: {actual})",
                     quote(&reference.name),
                     reference.uid
                 ),
             );
-            observe_entry_gone(inputs, drafts, outputs, reference);
-            drafts.status.drop_active(&reference.uid);
+            observe_entry_gone(cx, reference);
+            cx.drafts.status.drop_active(&reference.uid);
         }
     }
     None
@@ -102,9 +96,7 @@ pub(super) fn check_reference(
 /// Handles the GET of an entry's Job. The entry is dropped if the Job is gone, or if a Job with another uid has its
 /// name (rule `same-name-other-uid`).
 pub(super) fn on_referenced_job(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
+    cx: &mut PhaseContext<'_, '_>,
     reference: &ObjectReference,
     response: ReconcileResponse,
 ) -> Flow {
@@ -114,41 +106,36 @@ pub(super) fn on_referenced_job(
         // The Job exists but cannot be decoded. Its entry stays, and the reconcile goes on (rule
         // `unreadable-job-stays`).
         Err(failure) if failure.is_unreadable() => {
-            outputs.report_unreadable(failure);
+            cx.outputs.report_unreadable(failure);
             return Continue(());
         }
-        Err(failure) => return Break(outputs.fail(StepError::of(&failure))),
+        Err(failure) => return Break(cx.outputs.fail(StepError::of(&failure))),
     };
     match found.filter(|job| job.uid == reference.uid) {
-        Some(job) => end_if_disowned(inputs, drafts, outputs, &job),
-        None => drop_missing(inputs, drafts, outputs, reference),
+        Some(job) => end_if_disowned(cx, &job),
+        None => drop_missing(cx, reference),
     }
     Continue(())
 }
 
 /// Rule `disowned-job-ends`: a run whose Job has lost its owner reference blocks other runs only until it finishes.
-fn end_if_disowned(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs, job: &Job) {
-    let is_disowned = job.key.namespace == inputs.base.key.namespace && !inputs.controls(job);
-    if let Some(finish) = job.finish.filter(|_| is_disowned && own_run(inputs, drafts.memory, job).is_some()) {
-        on_job_finished(inputs, drafts, outputs, job, finish);
+fn end_if_disowned(cx: &mut PhaseContext<'_, '_>, job: &Job) {
+    let is_disowned = job.key.namespace == cx.inputs.base.key.namespace && !cx.inputs.controls(job);
+    if let Some(finish) = job.finish.filter(|_| is_disowned && own_run(cx.inputs, cx.drafts.memory, job).is_some()) {
+        on_job_finished(cx, job, finish);
     }
 }
 
 /// Records that the Job of an entry is gone. Returns whether the watch showed it finish before it was deleted.
-pub(super) fn observe_entry_gone(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    reference: &ObjectReference,
-) -> bool {
-    scheduled_time(inputs, drafts, reference).is_some_and(|at| observe_gone(inputs, drafts, outputs, at))
+pub(super) fn observe_entry_gone(cx: &mut PhaseContext<'_, '_>, reference: &ObjectReference) -> bool {
+    scheduled_time(cx.inputs, cx.drafts, reference).is_some_and(|at| observe_gone(cx, at))
 }
 
-fn drop_missing(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs, reference: &ObjectReference) {
-    if !observe_entry_gone(inputs, drafts, outputs, reference) {
-        report_stale_entry(inputs, outputs, (inputs.profile.texts.gone_from_active)(reference));
+fn drop_missing(cx: &mut PhaseContext<'_, '_>, reference: &ObjectReference) {
+    if !observe_entry_gone(cx, reference) {
+        report_stale_entry(cx.inputs, cx.outputs, (cx.inputs.profile.texts.gone_from_active)(reference));
     }
-    drafts.status.drop_active(&reference.uid);
+    cx.drafts.status.drop_active(&reference.uid);
 }
 
 /// Emits the event for an entry that is dropped from `status.active`.

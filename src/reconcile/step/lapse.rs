@@ -8,7 +8,7 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::drafts::Drafts;
 use super::inputs::Inputs;
-use super::outputs::Outputs;
+use super::phase::PhaseContext;
 use super::problems::report_problems;
 use crate::model::{Adoption, Lapse, Role, WallTime};
 use crate::reconcile::journal::Journal;
@@ -59,16 +59,16 @@ fn has_been_run_after(inputs: &Inputs<'_>, journal: &Journal, since: WallTime) -
 /// Prepares the reconcile of a CronJob whose runs no controller starts. The monitor sees it only once the lapse has
 /// lasted, so that neither a brief lapse nor another installation's CronJob changes an incident.
 /// Returns whether it has.
-pub(super) fn report_unattended(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> bool {
-    report_problems(inputs, drafts, outputs);
-    drafts.memory.runs.forget_open();
-    outputs.validity = CronJobValidity::Valid;
-    drafts.status.load_active(inputs.base.status.active.clone(), false);
-    let announced_at = note_lapse(inputs, &mut drafts.memory.runs.journal) + Lapse::ANNOUNCED_AFTER;
-    if inputs.now < announced_at {
-        outputs.requeue_by(Some(announced_at));
+pub(super) fn report_unattended(cx: &mut PhaseContext<'_, '_>) -> bool {
+    report_problems(cx);
+    cx.drafts.memory.runs.forget_open();
+    cx.outputs.validity = CronJobValidity::Valid;
+    cx.drafts.status.load_active(cx.inputs.base.status.active.clone(), false);
+    let announced_at = note_lapse(cx.inputs, &mut cx.drafts.memory.runs.journal) + Lapse::ANNOUNCED_AFTER;
+    if cx.inputs.now < announced_at {
+        cx.outputs.requeue_by(Some(announced_at));
     }
-    inputs.now >= announced_at
+    cx.inputs.now >= announced_at
 }
 
 /// Returns when the lapse began, and stores that if it is new.

@@ -11,7 +11,7 @@ use super::inputs::Inputs;
 use super::job_of;
 use super::outcomes::observe_deleted;
 use super::outputs::Outputs;
-use super::phase::{Flow, Handoff, Next, Phase, Purpose};
+use super::phase::{Flow, Handoff, Next, Phase, PhaseContext, Purpose};
 use super::requested::requested_run;
 use super::upkeep::report_deletion;
 use crate::model::{Job, JobResult, StoredHistory, Uid, unix_minutes};
@@ -31,18 +31,13 @@ pub(super) struct EnforceLimits {
 }
 
 impl EnforceLimits {
-    pub(super) fn begin(
-        inputs: &Inputs<'_>,
-        drafts: &Drafts<'_>,
-        outputs: &mut Outputs,
-        requested: Vec<RunId>,
-    ) -> Self {
-        Self { overdue: find_overdue(inputs, drafts, outputs), confirmed: None, requested }
+    pub(super) fn begin(cx: &mut PhaseContext<'_, '_>, requested: Vec<RunId>) -> Self {
+        Self { overdue: find_overdue(cx.inputs, cx.drafts, cx.outputs), confirmed: None, requested }
     }
 }
 
 impl Phase for EnforceLimits {
-    fn advance(&mut self, _: &Inputs<'_>, _: &mut Drafts<'_>, _: &mut Outputs) -> Next {
+    fn advance(&mut self, _: &mut PhaseContext<'_, '_>) -> Next {
         match (&self.confirmed, self.overdue.last()) {
             (Some(job), _) => Next::Request(ReconcileRequest::delete(job, true)),
             (None, Some(job)) => Next::Request(ReconcileRequest::GetJob { key: job.key.clone() }),
@@ -50,17 +45,12 @@ impl Phase for EnforceLimits {
         }
     }
 
-    fn on_response(
-        &mut self,
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        response: ReconcileResponse,
-    ) -> Flow {
+    fn on_response(&mut self, cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Flow {
         if let Some(job) = self.confirmed.take() {
-            on_overdue_deleted(inputs, drafts, outputs, &job, response);
+            on_overdue_deleted(cx, &job, response);
         } else if let Some(job) = self.overdue.pop() {
-            self.confirmed = on_overdue_checked(inputs, &drafts.memory.runs.journal, outputs, &job.uid, response);
+            self.confirmed =
+                on_overdue_checked(cx.inputs, &cx.drafts.memory.runs.journal, cx.outputs, &job.uid, response);
         }
         Continue(())
     }
@@ -135,23 +125,17 @@ fn on_overdue_checked(
     None
 }
 
-fn on_overdue_deleted(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    job: &Arc<Job>,
-    response: ReconcileResponse,
-) {
-    match report_deletion(inputs, outputs, job, response) {
+fn on_overdue_deleted(cx: &mut PhaseContext<'_, '_>, job: &Arc<Job>, response: ReconcileResponse) {
+    match report_deletion(cx.inputs, cx.outputs, job, response) {
         Ok(()) => {}
-        Err(failure) if failure.is_withdrawn() => return outputs.requeue_by(Some(inputs.time)),
+        Err(failure) if failure.is_withdrawn() => return cx.outputs.requeue_by(Some(cx.inputs.time)),
         Err(failure) => {
-            outputs.outcome.left_over = Some(StepError::of(&failure));
+            cx.outputs.outcome.left_over = Some(StepError::of(&failure));
             return;
         }
     }
-    observe_deleted(inputs, drafts, outputs, job, JobResult::TimedOut);
-    outputs.warn("RunTimedOut", format!("Deleted Job {}: it exceeded {PREFIX}max-duration", job.key.name), None);
+    observe_deleted(cx, job, JobResult::TimedOut);
+    cx.outputs.warn("RunTimedOut", format!("Deleted Job {}: it exceeded {PREFIX}max-duration", job.key.name), None);
 }
 
 /// Warns if the loss of the run history may have ended a pause. It is called when the actor has found no stored

@@ -4,12 +4,10 @@ use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 
 use super::children::on_job_finished;
-use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::job_of;
 use super::outcomes::{add_active, mark_started};
-use super::outputs::Outputs;
-use super::phase::Flow;
+use super::phase::{Flow, PhaseContext};
 use crate::model::{Job, Policy, WallTime};
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
@@ -19,31 +17,25 @@ use crate::reconcile::request::ReconcileResponse;
 /// Handles the GET for a run that may have a Job, for example because its create request timed out or got a 5xx. No
 /// other run starts before that is known, or Forbid could overlook the Job. If the Job exists and is ours, it is
 /// recorded (rule `own-run-readopted`).
-pub(super) fn on_lookup(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    at: WallTime,
-    response: ReconcileResponse,
-) -> Flow {
+pub(super) fn on_lookup(cx: &mut PhaseContext<'_, '_>, at: WallTime, response: ReconcileResponse) -> Flow {
     match job_of(response) {
-        Ok(job) if inputs.is_child(&job) => recover_run(inputs, drafts, outputs, at, job),
+        Ok(job) if cx.inputs.is_child(&job) => recover_run(cx, at, job),
         Err(failure) if failure.is_unreadable() => {
-            outputs.report_unreadable(failure);
+            cx.outputs.report_unreadable(failure);
             // The Job cannot be decoded, so it cannot be listed in `status.active`, where Forbid and Replace would
             // see it.
-            if inputs.base.spec.policy != Policy::Allow {
-                return Break(outputs.stop_with_timer());
+            if cx.inputs.base.spec.policy != Policy::Allow {
+                return Break(cx.outputs.stop_with_timer());
             }
-            mark_started(inputs, drafts, outputs, at);
+            mark_started(cx, at);
         }
-        Err(failure) if !failure.is_not_found() => return Break(outputs.fail(StepError::of(&failure))),
+        Err(failure) if !failure.is_not_found() => return Break(cx.outputs.fail(StepError::of(&failure))),
         Ok(_) | Err(_) => {
-            drafts.memory.runs.note(at, Observation::LookedUp);
+            cx.drafts.memory.runs.note(at, Observation::LookedUp);
             return Continue(());
         }
     }
-    on_found(inputs, drafts.memory, at);
+    on_found(cx.inputs, cx.drafts.memory, at);
     Continue(())
 }
 
@@ -54,20 +46,20 @@ pub(super) fn on_found(inputs: &Inputs<'_>, memory: &mut Memory, at: WallTime) {
 }
 
 /// Records a Job of this CronJob that the status lacks. It was found under the name for the scheduled time `at`.
-fn recover_run(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs, at: WallTime, job: Arc<Job>) {
+fn recover_run(cx: &mut PhaseContext<'_, '_>, at: WallTime, job: Arc<Job>) {
     // All scheduled times in one minute share a Job name, so take the exact time from the Job's annotation.
-    let at = job.run_of(&inputs.base.key.name).unwrap_or(at);
+    let at = job.run_of(&cx.inputs.base.key.name).unwrap_or(at);
     match job.finish {
-        None if !drafts.status.is_active(&job.uid) => {
-            add_active(inputs, drafts, outputs, &job, at);
-            drafts.memory.writes.on_created(job, inputs.now);
+        None if !cx.drafts.status.is_active(&job.uid) => {
+            add_active(cx, &job, at);
+            cx.drafts.memory.writes.on_created(job, cx.inputs.now);
         }
         // It may be gone before the cache shows it.
         Some(finish) => {
-            if drafts.status.last_schedule_time() < Some(at) {
-                mark_started(inputs, drafts, outputs, at);
+            if cx.drafts.status.last_schedule_time() < Some(at) {
+                mark_started(cx, at);
             }
-            on_job_finished(inputs, drafts, outputs, &job, finish);
+            on_job_finished(cx, &job, finish);
         }
         None => {}
     }

@@ -12,11 +12,10 @@ use std::sync::Arc;
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::drafts::Drafts;
 use super::dry_run::{UpstreamWrite, upstream_write};
 use super::inputs::Inputs;
 use super::outputs::Outputs;
-use super::phase::{Flow, Handoff, NewBase, Next, Phase, Purpose};
+use super::phase::{Flow, Handoff, NewBase, Next, Phase, PhaseContext, Purpose};
 use super::problems::report_problems;
 use super::{Settings, cronjob_of};
 use crate::model::{CronJob, EventType, Job, Role, WallTime};
@@ -65,12 +64,12 @@ impl RecordLost {
 }
 
 impl Phase for RecordLost {
-    fn advance(&mut self, inputs: &Inputs<'_>, _: &mut Drafts<'_>, _: &mut Outputs) -> Next {
+    fn advance(&mut self, cx: &mut PhaseContext<'_, '_>) -> Next {
         if let Some(cronjob) = self.patched.take() {
             return Next::Rebase(NewBase::Live(cronjob));
         }
         while let Some(job) = self.jobs.front() {
-            if let Some(request) = record_lost(inputs, job) {
+            if let Some(request) = record_lost(cx.inputs, job) {
                 return Next::Request(request);
             }
             self.jobs.pop_front();
@@ -78,15 +77,9 @@ impl Phase for RecordLost {
         Next::Finished(Handoff::Nothing)
     }
 
-    fn on_response(
-        &mut self,
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        response: ReconcileResponse,
-    ) -> Flow {
+    fn on_response(&mut self, cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Flow {
         if let Some(job) = self.jobs.pop_front() {
-            self.patched = on_lost_recorded(inputs, drafts, outputs, &job, response);
+            self.patched = on_lost_recorded(cx, &job, response);
         }
         Continue(())
     }
@@ -97,14 +90,14 @@ impl Phase for RecordLost {
 }
 
 /// Prepares the reconcile of an observed CronJob. It starts no run, and only lets the monitor update the run history.
-pub(super) fn observe_only(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
-    report_problems(inputs, drafts, outputs);
-    drafts.memory.runs.forget_open();
-    outputs.validity = CronJobValidity::Valid;
-    drafts.status.load_active(inputs.base.status.active.clone(), false);
-    if drafts.history().scheduling.observed.is_none_or(|since| since > inputs.now) {
-        let since = observation_start(inputs, &drafts.memory.runs.journal);
-        let history = drafts.memory.runs.journal.edit_and_flush();
+pub(super) fn observe_only(cx: &mut PhaseContext<'_, '_>) {
+    report_problems(cx);
+    cx.drafts.memory.runs.forget_open();
+    cx.outputs.validity = CronJobValidity::Valid;
+    cx.drafts.status.load_active(cx.inputs.base.status.active.clone(), false);
+    if cx.drafts.history().scheduling.observed.is_none_or(|since| since > cx.inputs.now) {
+        let since = observation_start(cx.inputs, &cx.drafts.memory.runs.journal);
+        let history = cx.drafts.memory.runs.journal.edit_and_flush();
         (history.scheduling.observed, history.scheduling.paused) = (Some(since), None);
     }
 }
@@ -202,25 +195,23 @@ fn record_lost(inputs: &Inputs<'_>, job: &Job) -> Option<ReconcileRequest> {
 
 /// Returns the CronJob to continue with, if the patch has succeeded.
 fn on_lost_recorded(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
+    cx: &mut PhaseContext<'_, '_>,
     job: &Job,
     response: ReconcileResponse,
 ) -> Option<Arc<CronJobObject>> {
     let lost = format!("Job {}, which its controller did not record", job.key.name);
     match cronjob_of(response) {
         Ok(cronjob) => {
-            outputs.emit(EventType::Normal, "RecordedJob", format!("Added to the status: {lost}"));
-            let newer = drafts.memory.on_written(&inputs.base, cronjob, inputs.now);
-            drafts.status.load_active(newer.status.active.clone(), false);
+            cx.outputs.emit(EventType::Normal, "RecordedJob", format!("Added to the status: {lost}"));
+            let newer = cx.drafts.memory.on_written(&cx.inputs.base, cronjob, cx.inputs.now);
+            cx.drafts.status.load_active(newer.status.active.clone(), false);
             return Some(newer);
         }
         Err(failure) if failure.is_permanent() => {
-            drafts.memory.gate = None;
-            outputs.warn("FailedRecordJob", format!("Cannot add to the status: {lost}: {}", failure.brief()), None);
+            cx.drafts.memory.gate = None;
+            cx.outputs.warn("FailedRecordJob", format!("Cannot add to the status: {lost}: {}", failure.brief()), None);
         }
-        Err(_) => outputs.requeue_by(Some(inputs.time + RECORDED_WITHIN)),
+        Err(_) => cx.outputs.requeue_by(Some(cx.inputs.time + RECORDED_WITHIN)),
     }
     None
 }

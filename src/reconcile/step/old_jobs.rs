@@ -9,6 +9,7 @@ use super::children::unrecorded_run;
 use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outputs::Outputs;
+use super::phase::PhaseContext;
 use super::requested::requests_are_stored;
 use super::upkeep::report_deletion;
 use crate::model::{Finish, Job, WallTime};
@@ -77,35 +78,29 @@ fn history_order<'j>(inputs: &Inputs<'_>, job: &'j Job) -> (bool, Option<WallTim
 
 /// Handles the response to the deletion of a Job beyond the history limits. A transient failure is retried without
 /// failing the reconcile (rule `history-retried`).
-pub(super) fn on_old_deleted(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    job: &Job,
-    response: ReconcileResponse,
-) -> Deletion {
+pub(super) fn on_old_deleted(cx: &mut PhaseContext<'_, '_>, job: &Job, response: ReconcileResponse) -> Deletion {
     // Remember a success now: the reconcile may fail before it records it, and the Job may be gone even if the
     // response is an error.
-    drafts.memory.writes.on_unwritten_success(job.completion_time.filter(|_| job.succeeded));
+    cx.drafts.memory.writes.on_unwritten_success(job.completion_time.filter(|_| job.succeeded));
     // Next to the built-in controller, the deletion alone must not cause a status write (rule `no-empty-status`).
     // That controller has had its head start to update the status.
-    let result = report_deletion(inputs, outputs, job, response).inspect(|()| {
-        drafts.memory.writes.on_deleted(&job.uid);
-        if inputs.is_beside_built_in() {
-            drafts.status.drop_if_listed(&job.uid);
+    let result = report_deletion(cx.inputs, cx.outputs, job, response).inspect(|()| {
+        cx.drafts.memory.writes.on_deleted(&job.uid);
+        if cx.inputs.is_beside_built_in() {
+            cx.drafts.status.drop_if_listed(&job.uid);
         } else {
-            drafts.status.drop_active(&job.uid);
+            cx.drafts.status.drop_active(&job.uid);
         }
     });
     let Err(failure) = result else { return Deletion::Done };
     if failure.is_withdrawn() {
-        fall_behind(inputs, drafts.memory, outputs);
-        outputs.requeue_by(Some(inputs.not_at_once(inputs.time)));
+        fall_behind(cx.inputs, cx.drafts.memory, cx.outputs);
+        cx.outputs.requeue_by(Some(cx.inputs.not_at_once(cx.inputs.time)));
         return Deletion::Withdrawn;
     }
     if failure.is_retriable() {
-        outputs.outcome.left_over.get_or_insert_with(|| StepError::of(&failure));
+        cx.outputs.outcome.left_over.get_or_insert_with(|| StepError::of(&failure));
     }
-    drafts.memory.cleanup.on_failed_deletion();
+    cx.drafts.memory.cleanup.on_failed_deletion();
     Deletion::Failed
 }

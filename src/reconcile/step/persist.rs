@@ -13,7 +13,7 @@ use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::observed::pass_write_gate;
 use super::outputs::Outputs;
-use super::phase::{Flow, Handoff, NewBase, Next, Phase, Purpose};
+use super::phase::{Flow, Handoff, NewBase, Next, Phase, PhaseContext, Purpose};
 use super::requested::{can_store_history, requests_are_stored};
 use super::status::StatusDraft;
 use crate::model::{ApiFailure, HISTORY_ANNOTATION, History, Role, StoredHistory};
@@ -42,25 +42,26 @@ pub(super) enum Write {
 }
 
 impl Write {
-    pub(super) fn begin(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &Outputs) -> Self {
-        prepare_writes(inputs, drafts, outputs);
-        if !drafts.status.is_changed() {
+    pub(super) fn begin(cx: &mut PhaseContext<'_, '_>) -> Self {
+        prepare_writes(cx.inputs, cx.drafts, cx.outputs);
+        if !cx.drafts.status.is_changed() {
             return Self::History;
         }
-        let history = if inputs.profile.status_takes_annotations { history_snapshot(inputs, drafts) } else { None };
+        let history =
+            if cx.inputs.profile.status_takes_annotations { history_snapshot(cx.inputs, cx.drafts) } else { None };
         history.map_or(Self::Status, Self::StatusAndHistory)
     }
 }
 
 impl Phase for Write {
-    fn advance(&mut self, inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Next {
+    fn advance(&mut self, cx: &mut PhaseContext<'_, '_>) -> Next {
         if matches!(self, Self::AfterStatus) {
-            *self = if has_delayed_next_run(inputs, drafts, outputs) { Self::Done } else { Self::History };
+            *self = if has_delayed_next_run(cx) { Self::Done } else { Self::History };
         }
         let request = match self {
-            Self::StatusAndHistory(history) => Some(write_status(inputs, &drafts.status, Some(history.clone()))),
-            Self::Status => Some(write_status(inputs, &drafts.status, None)),
-            Self::History => write_history(inputs, drafts, outputs),
+            Self::StatusAndHistory(history) => Some(write_status(cx.inputs, &cx.drafts.status, Some(history.clone()))),
+            Self::Status => Some(write_status(cx.inputs, &cx.drafts.status, None)),
+            Self::History => write_history(cx),
             Self::StatusWritten(cronjob) => {
                 let base = NewBase::Written(cronjob.clone());
                 *self = Self::AfterStatus;
@@ -76,17 +77,11 @@ impl Phase for Write {
         request.map_or(Next::Finished(Handoff::Nothing), Next::Request)
     }
 
-    fn on_response(
-        &mut self,
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        response: ReconcileResponse,
-    ) -> Flow {
+    fn on_response(&mut self, cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Flow {
         *self = match self {
-            Self::StatusAndHistory(_) => on_status_written(inputs, drafts, outputs, true, response),
-            Self::Status => on_status_written(inputs, drafts, outputs, false, response),
-            _ => on_history_written(inputs, drafts.memory, outputs, response),
+            Self::StatusAndHistory(_) => on_status_written(cx, true, response),
+            Self::Status => on_status_written(cx, false, response),
+            _ => on_history_written(cx.inputs, cx.drafts.memory, cx.outputs, response),
         };
         Continue(())
     }
@@ -135,45 +130,39 @@ fn write_status(inputs: &Inputs<'_>, status: &StatusDraft, history: Option<Arc<H
 }
 
 /// Returns what to write next.
-fn on_status_written(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    with_history: bool,
-    response: ReconcileResponse,
-) -> Write {
+fn on_status_written(cx: &mut PhaseContext<'_, '_>, with_history: bool, response: ReconcileResponse) -> Write {
     match cronjob_of(response) {
-        Ok(cronjob) => Write::StatusWritten(on_patched(inputs, drafts.memory, outputs, cronjob, with_history)),
+        Ok(cronjob) => Write::StatusWritten(on_patched(cx.inputs, cx.drafts.memory, cx.outputs, cronjob, with_history)),
         // The annotation may be the cause, and must never keep the status from being written.
         Err(failure) if with_history && failure.is_permanent() => Write::Status,
         Err(failure) => {
-            on_patch_failed(inputs, drafts.memory, outputs, &failure);
+            on_patch_failed(cx.inputs, cx.drafts.memory, cx.outputs, &failure);
             if failure.is_conflict() {
-                drafts.memory.conflicted = inputs.cached_version();
+                cx.drafts.memory.conflicted = cx.inputs.cached_version();
             }
-            drafts.memory.writes.on_unwritten_success(drafts.status.last_successful_time());
+            cx.drafts.memory.writes.on_unwritten_success(cx.drafts.status.last_successful_time());
             if failure.is_withdrawn() {
-                outputs.requeue_by(Some(inputs.time));
+                cx.outputs.requeue_by(Some(cx.inputs.time));
                 return Write::Done;
             }
             let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
-            outputs.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
+            cx.outputs.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
             Write::Done
         }
     }
 }
 
 /// Returns a patch for changes of the run history that no status write has carried.
-fn write_history(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Option<ReconcileRequest> {
-    drafts.memory.runs.journal.trim(History::KEPT);
-    if !drafts.memory.runs.journal.needs_write() {
+fn write_history(cx: &mut PhaseContext<'_, '_>) -> Option<ReconcileRequest> {
+    cx.drafts.memory.runs.journal.trim(History::KEPT);
+    if !cx.drafts.memory.runs.journal.needs_write() {
         return None;
     }
-    let history = history_snapshot(inputs, drafts)?;
-    if inputs.role(drafts.memory) != Role::Runs && !pass_write_gate(inputs, drafts.memory, outputs) {
+    let history = history_snapshot(cx.inputs, cx.drafts)?;
+    if cx.inputs.role(cx.drafts.memory) != Role::Runs && !pass_write_gate(cx.inputs, cx.drafts.memory, cx.outputs) {
         return None;
     }
-    Some(ReconcileRequest::PatchHistory { history, base: inputs.base.cronjob.clone() })
+    Some(ReconcileRequest::PatchHistory { history, base: cx.inputs.base.cronjob.clone() })
 }
 
 fn on_history_written(

@@ -10,19 +10,20 @@ use crate::model::Job;
 use crate::plan::{CronJobObject, RunId};
 use crate::reconcile::request::{ReconcileRequest, ReconcileResponse};
 
+/// What the phases of a reconcile read, edit and report.
+pub(super) struct PhaseContext<'r, 'a> {
+    pub(super) inputs: &'r Inputs<'r>,
+    pub(super) drafts: &'r mut Drafts<'a>,
+    pub(super) outputs: &'r mut Outputs,
+}
+
 /// One part of a reconcile. It owns its remaining work, and returns what the next phase needs as a [`Handoff`].
 pub(super) trait Phase: Send + Sync {
     /// Works until it needs something from the driver or has finished.
-    fn advance(&mut self, inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Next;
+    fn advance(&mut self, cx: &mut PhaseContext<'_, '_>) -> Next;
 
     /// Takes the response to the request that [`Self::advance`] returned last.
-    fn on_response(
-        &mut self,
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        response: ReconcileResponse,
-    ) -> Flow;
+    fn on_response(&mut self, cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Flow;
 
     /// What that request is for.
     fn purpose(&self) -> Purpose<'_> {

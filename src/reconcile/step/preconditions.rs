@@ -5,12 +5,11 @@ use std::ops::ControlFlow::{Break, Continue};
 
 use chrono::TimeDelta;
 
-use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::limits::update_pause;
 use super::outcomes::{mark_started, observe, observe_gone, observe_unlisted};
 use super::outputs::Outputs;
-use super::phase::{Flow, Stop};
+use super::phase::{Flow, PhaseContext, Stop};
 use super::problems::report_problems;
 use super::skips::{first_unsettled, skip_replaced_schedule};
 use super::status::StatusDraft;
@@ -27,56 +26,52 @@ const AHEAD_BY: TimeDelta = TimeDelta::minutes(1);
 
 /// Runs the checks in order, and returns the pending runs with those that are due. The first check that fails ends
 /// the reconcile, except for the final writes.
-pub(super) fn check_preconditions(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-) -> Flow<(PendingRuns, Missed)> {
-    outputs.validity = CronJobValidity::Valid;
-    if inputs.base.deleting {
+pub(super) fn check_preconditions(cx: &mut PhaseContext<'_, '_>) -> Flow<(PendingRuns, Missed)> {
+    cx.outputs.validity = CronJobValidity::Valid;
+    if cx.inputs.base.deleting {
         return Break(Stop::Deciding);
     }
-    record_vanished_run(inputs, drafts, outputs);
-    observe_unlisted(inputs, drafts, outputs);
-    skip_replaced_schedule(inputs, drafts, outputs);
-    drafts.memory.runs.journal.confirm_ping(inputs.base.policy().ping);
-    let is_unreadable = inputs.plan.calendar().is_some_and(|calendar| calendar.is_unreadable());
-    drafts.memory.runs.journal.set_calendar_unreadable(is_unreadable);
-    update_pause(inputs, &mut drafts.memory.runs.journal);
-    report_problems(inputs, drafts, outputs);
-    let invalid = inputs.plan.pending_runs().err();
+    record_vanished_run(cx);
+    observe_unlisted(cx);
+    skip_replaced_schedule(cx);
+    cx.drafts.memory.runs.journal.confirm_ping(cx.inputs.base.policy().ping);
+    let is_unreadable = cx.inputs.plan.calendar().is_some_and(|calendar| calendar.is_unreadable());
+    cx.drafts.memory.runs.journal.set_calendar_unreadable(is_unreadable);
+    update_pause(cx.inputs, &mut cx.drafts.memory.runs.journal);
+    report_problems(cx);
+    let invalid = cx.inputs.plan.pending_runs().err();
     let bad_zone =
-        invalid.filter(|error| matches!(error, InvalidSchedule::Zone { .. }) && inputs.profile.zone_before_suspend);
-    match bad_zone.map(RunHold::Schedule).or(inputs.plan.hold()) {
-        Some(RunHold::Suspended) => return Break(hold_runs(inputs, drafts, outputs, Reason::Suspended)),
-        Some(RunHold::PolicyProblem(_)) => return Break(hold_runs(inputs, drafts, outputs, Reason::InvalidAnnotation)),
-        Some(RunHold::Schedule(invalid)) => return Break(report_invalid(inputs, outputs, invalid.clone())),
+        invalid.filter(|error| matches!(error, InvalidSchedule::Zone { .. }) && cx.inputs.profile.zone_before_suspend);
+    match bad_zone.map(RunHold::Schedule).or(cx.inputs.plan.hold()) {
+        Some(RunHold::Suspended) => return Break(hold_runs(cx, Reason::Suspended)),
+        Some(RunHold::PolicyProblem(_)) => return Break(hold_runs(cx, Reason::InvalidAnnotation)),
+        Some(RunHold::Schedule(invalid)) => return Break(report_invalid(cx.inputs, cx.outputs, invalid.clone())),
         // `admission.rs` handles a pause after failures: it skips the runs one by one, and also knows of a pause
         // that is not stored yet.
         Some(RunHold::Deleting | RunHold::Failures) | None => {}
     }
-    let Some(pending_runs) = drafts.pending_runs(inputs) else { return Break(Stop::Deciding) };
-    report_zone_in_schedule(inputs, outputs);
-    report_status_ahead(inputs, &drafts.status, outputs);
-    report_taken_minutes(drafts.memory, outputs, &pending_runs);
+    let Some(pending_runs) = cx.drafts.pending_runs(cx.inputs) else { return Break(Stop::Deciding) };
+    report_zone_in_schedule(cx.inputs, cx.outputs);
+    report_status_ahead(cx.inputs, &cx.drafts.status, cx.outputs);
+    report_taken_minutes(cx.drafts.memory, cx.outputs, &pending_runs);
     match pending_runs.due() {
         Ok(due) => Continue((pending_runs, due)),
         Err(never) => {
             let error = never.to_string();
-            let message = (inputs.profile.texts.never_fires)(&inputs.base.spec.schedule, &error);
-            outputs.emit(EventType::Warning, "InvalidSchedule", message);
-            Break(on_bad_input(inputs, outputs, CronJobValidity::NeverDue, error))
+            let message = (cx.inputs.profile.texts.never_fires)(&cx.inputs.base.spec.schedule, &error);
+            cx.outputs.emit(EventType::Warning, "InvalidSchedule", message);
+            Break(on_bad_input(cx.inputs, cx.outputs, CronJobValidity::NeverDue, error))
         }
     }
 }
 
 /// Records a run whose Job was created and deleted without the status ever recording it. That happens if every
 /// reconcile fails for as long as the Job exists.
-fn record_vanished_run(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
-    let vanished = inputs.cache.vanished(&inputs.base.uid).filter(|at| *at <= inputs.now);
-    if let Some(at) = vanished.filter(|at| drafts.status.last_schedule_time() < Some(*at)) {
-        mark_started(inputs, drafts, outputs, at);
-        observe_gone(inputs, drafts, outputs, at);
+fn record_vanished_run(cx: &mut PhaseContext<'_, '_>) {
+    let vanished = cx.inputs.cache.vanished(&cx.inputs.base.uid).filter(|at| *at <= cx.inputs.now);
+    if let Some(at) = vanished.filter(|at| cx.drafts.status.last_schedule_time() < Some(*at)) {
+        mark_started(cx, at);
+        observe_gone(cx, at);
     }
 }
 
@@ -141,12 +136,12 @@ fn on_bad_input(inputs: &Inputs<'_>, outputs: &mut Outputs, validity: CronJobVal
 
 /// Ends the reconcile without starting a run, and records since when runs are held for `reason`. When the hold
 /// ends, the runs that it affected are recorded as one skipped range.
-fn hold_runs(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs, reason: Reason) -> Stop {
-    let blocked = drafts.history().scheduling.blocked.as_ref();
+fn hold_runs(cx: &mut PhaseContext<'_, '_>, reason: Reason) -> Stop {
+    let blocked = cx.drafts.history().scheduling.blocked.as_ref();
     if blocked.is_none_or(|blocked| blocked.cause.reason != reason)
-        && let Some(at) = first_unsettled(inputs, drafts)
+        && let Some(at) = first_unsettled(cx.inputs, cx.drafts)
     {
-        observe(inputs, drafts, outputs, at, Observation::Blocked(reason.into()));
+        observe(cx, at, Observation::Blocked(reason.into()));
     }
     Stop::Deciding
 }

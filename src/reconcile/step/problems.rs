@@ -10,7 +10,7 @@ use super::admission::at_capacity;
 use super::coordination::{limit_conflict, request_obstacle};
 use super::drafts::Drafts;
 use super::inputs::Inputs;
-use super::outputs::Outputs;
+use super::phase::PhaseContext;
 use super::requested::can_store_history;
 use crate::model::{Adoption, Role};
 use crate::plan::{PREFIX, PolicyProblem, ProblemKind};
@@ -23,28 +23,28 @@ const REPEAT: TimeDelta = TimeDelta::minutes(50);
 const MOST_WARNINGS: usize = 5;
 
 /// Leaves the CronJob to the built-in controller, and forgets its runs, whose state would become outdated.
-pub(super) fn ignore_cronjob(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
-    report_problems(inputs, drafts, outputs);
-    (drafts.memory.runs, drafts.memory.schedule) = (RunLedger::default(), ScheduleState::default());
-    outputs.validity = CronJobValidity::Valid;
+pub(super) fn ignore_cronjob(cx: &mut PhaseContext<'_, '_>) {
+    report_problems(cx);
+    (cx.drafts.memory.runs, cx.drafts.memory.schedule) = (RunLedger::default(), ScheduleState::default());
+    cx.outputs.validity = CronJobValidity::Valid;
 }
 
 /// Emits the Warnings if the problems have changed, or if they were last emitted in an earlier [`REPEAT`] period.
-pub(super) fn report_problems(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
-    let mut problems = find_problems(inputs, drafts);
-    if inputs.role(drafts.memory) != Role::Ignores {
-        let unknown = inputs.unknown_receivers.iter().take(MOST_WARNINGS);
+pub(super) fn report_problems(cx: &mut PhaseContext<'_, '_>) {
+    let mut problems = find_problems(cx.inputs, cx.drafts);
+    if cx.inputs.role(cx.drafts.memory) != Role::Ignores {
+        let unknown = cx.inputs.unknown_receivers.iter().take(MOST_WARNINGS);
         problems.extend(unknown.map(|message| ("UnknownReceiver", message.clone())));
     }
     if problems.is_empty() {
-        drafts.memory.reported_problems = 0;
+        cx.drafts.memory.reported_problems = 0;
         return;
     }
-    outputs.requeue_by(inputs.now.checked_add_signed(REPEAT));
-    let age = inputs.now.signed_duration_since(inputs.base.creation_time.unwrap_or_default());
+    cx.outputs.requeue_by(cx.inputs.now.checked_add_signed(REPEAT));
+    let age = cx.inputs.now.signed_duration_since(cx.inputs.base.creation_time.unwrap_or_default());
     let mark = (FxBuildHasher.hash_one((&problems, age.num_seconds() / REPEAT.num_seconds())) as u16).max(1);
-    if std::mem::replace(&mut drafts.memory.reported_problems, mark) != mark {
-        problems.into_iter().for_each(|(reason, message)| outputs.warn(reason, message, None));
+    if std::mem::replace(&mut cx.drafts.memory.reported_problems, mark) != mark {
+        problems.into_iter().for_each(|(reason, message)| cx.outputs.warn(reason, message, None));
     }
 }
 

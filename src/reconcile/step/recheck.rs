@@ -6,8 +6,7 @@ use std::sync::Arc;
 use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outcomes::observe;
-use super::outputs::Outputs;
-use super::phase::{Purpose, Starting, Stop};
+use super::phase::{PhaseContext, Purpose, Starting, Stop};
 use super::priority::deadline_of_create;
 use crate::model::{Job, Reason, WallTime};
 use crate::plan::{Calendar, CronJobObject, RunId};
@@ -73,19 +72,14 @@ fn has_finished_since(inputs: &Inputs<'_>, job: &Job) -> bool {
 }
 
 /// Ends the reconcile after the start of a run was withdrawn. The next one decides again, and does the writes.
-pub(super) fn decide_again(
-    inputs: &Inputs<'_>,
-    drafts: &mut Drafts<'_>,
-    outputs: &mut Outputs,
-    starting: Starting<'_>,
-) -> Stop {
+pub(super) fn decide_again(cx: &mut PhaseContext<'_, '_>, starting: Starting<'_>) -> Stop {
     match starting.run {
-        RunId::Scheduled(at) if is_too_late(inputs, drafts, starting, inputs.time) => {
-            observe(inputs, drafts, outputs, *at, Observation::Blocked(Reason::Backlog.into()));
+        RunId::Scheduled(at) if is_too_late(cx.inputs, cx.drafts, starting, cx.inputs.time) => {
+            observe(cx, *at, Observation::Blocked(Reason::Backlog.into()));
         }
-        _ => drafts.memory.keeps_place = true,
+        _ => cx.drafts.memory.keeps_place = true,
     }
-    outputs.has_put_off = true;
-    outputs.requeue_by(Some(inputs.time));
+    cx.outputs.has_put_off = true;
+    cx.outputs.requeue_by(Some(cx.inputs.time));
     Stop::Everything
 }

@@ -10,7 +10,7 @@ use super::cronjob_of;
 use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::outputs::Outputs;
-use super::phase::{Flow, Handoff, NewBase, Next, Phase, Purpose, Stop};
+use super::phase::{Flow, Handoff, NewBase, Next, Phase, PhaseContext, Purpose, Stop};
 use super::skips::skipped_through;
 use crate::model::{Policy, Reason, WallTime, earlier_of, unix_minutes};
 use crate::plan::{Budget, CronJobObject, PendingRuns};
@@ -55,22 +55,22 @@ impl Recover {
 }
 
 impl Phase for Recover {
-    fn advance(&mut self, inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, _: &mut Outputs) -> Next {
+    fn advance(&mut self, cx: &mut PhaseContext<'_, '_>) -> Next {
         if let Some(live) = self.received.take() {
             self.live = Some(live.clone());
             return Next::Rebase(NewBase::Live(live));
         }
         loop {
             self.step = match self.step {
-                RecoverStep::ReadAfterFailover(failover) => match recover(inputs, drafts, &failover) {
+                RecoverStep::ReadAfterFailover(failover) => match recover(cx.inputs, cx.drafts, &failover) {
                     Some(request) => return Next::Request(request),
                     None => RecoverStep::ReadAfterConflict,
                 },
                 RecoverStep::CheckPreviousLeader(failover) => {
-                    on_recovered(inputs, drafts, &failover);
+                    on_recovered(cx.inputs, cx.drafts, &failover);
                     RecoverStep::ReadAfterConflict
                 }
-                RecoverStep::ReadAfterConflict => match refresh(inputs, drafts.memory) {
+                RecoverStep::ReadAfterConflict => match refresh(cx.inputs, cx.drafts.memory) {
                     Some(request) => return Next::Request(request),
                     None => RecoverStep::Done,
                 },
@@ -79,14 +79,8 @@ impl Phase for Recover {
         }
     }
 
-    fn on_response(
-        &mut self,
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        response: ReconcileResponse,
-    ) -> Flow {
-        self.received = Some(on_refreshed(inputs, drafts.memory, outputs, response)?);
+    fn on_response(&mut self, cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Flow {
+        self.received = Some(on_refreshed(cx.inputs, cx.drafts.memory, cx.outputs, response)?);
         self.step = match self.step {
             RecoverStep::ReadAfterFailover(failover) => RecoverStep::CheckPreviousLeader(failover),
             _ => RecoverStep::Done,

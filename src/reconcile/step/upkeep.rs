@@ -17,7 +17,7 @@ use super::old_jobs::{Deletion, beyond_limits, on_old_deleted};
 use super::outcomes::{observe_deleted, observe_end};
 use super::outputs::Outputs;
 use super::outstanding::begin_to_track;
-use super::phase::{Flow, Handoff, NewBase, Next, Phase, Purpose, Stop};
+use super::phase::{Flow, Handoff, NewBase, Next, Phase, PhaseContext, Purpose, Stop};
 use super::requested::{RequestedRuns, on_requested_lookup, recover_requests};
 use super::status::Additions;
 use crate::model::{ApiFailure, EventType, Job, JobResult, ObjectReference, Uid, WallTime};
@@ -65,35 +65,30 @@ pub(super) enum Task {
 
 impl SyncStatus {
     /// `live` is the CronJob from a GET, if this reconcile has sent one.
-    pub(super) fn begin(
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        live: Option<Arc<CronJobObject>>,
-    ) -> Flow<Self> {
-        drafts.memory.accept_reset(inputs.base.status.last_schedule_time, inputs.now);
-        if inputs.base.deleting && !inputs.profile.upkeep_while_deleting {
+    pub(super) fn begin(cx: &mut PhaseContext<'_, '_>, live: Option<Arc<CronJobObject>>) -> Flow<Self> {
+        cx.drafts.memory.accept_reset(cx.inputs.base.status.last_schedule_time, cx.inputs.now);
+        if cx.inputs.base.deleting && !cx.inputs.profile.upkeep_while_deleting {
             return Break(Stop::Everything);
         }
-        let requested = collect_jobs(inputs, drafts, outputs);
+        let requested = collect_jobs(cx);
         Continue(Self {
             tasks: requested.unconfirmed.into_iter().map(Task::Lookup).collect(),
-            stages: inputs.profile.stages,
-            unconfirmed: drafts.memory.runs.lookups().collect(),
+            stages: cx.inputs.profile.stages,
+            unconfirmed: cx.drafts.memory.runs.lookups().collect(),
             awaiting: None,
             live,
-            deletion_budget: DeletionBudget::new(inputs.now),
+            deletion_budget: DeletionBudget::new(cx.inputs.now),
             requested: requested.next,
         })
     }
 
-    fn next_task(&mut self, inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Option<Task> {
+    fn next_task(&mut self, cx: &mut PhaseContext<'_, '_>) -> Option<Task> {
         while self.tasks.is_empty()
             && let Some((stage, later)) = self.stages.split_first()
         {
-            (self.tasks, self.stages) = (tasks_of(inputs, drafts, outputs, *stage), later);
+            (self.tasks, self.stages) = (tasks_of(cx, *stage), later);
             if *stage == Stage::History && !self.tasks.is_empty() {
-                self.deletion_budget.set_due(drafts.first_due(inputs));
+                self.deletion_budget.set_due(cx.drafts.first_due(cx.inputs));
             }
         }
         if self.tasks.is_empty() {
@@ -103,47 +98,41 @@ impl SyncStatus {
     }
 
     /// Returns what `task` needs from the driver. One that needs nothing is completed here.
-    fn start(
-        &mut self,
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        task: Task,
-    ) -> Option<Next> {
+    fn start(&mut self, cx: &mut PhaseContext<'_, '_>, task: Task) -> Option<Next> {
         let request = match task {
             Task::DeleteOld(_) if !self.deletion_budget.take_one() => {
-                outputs.has_put_off = true;
+                cx.outputs.has_put_off = true;
                 return None;
             }
             Task::DeleteOld(ref job) => ReconcileRequest::delete(job, false),
             Task::Child { job, finished, unknown } => {
-                let follow_up = check_child(inputs, drafts, outputs, &job, finished, unknown, self.live.as_ref());
+                let follow_up = check_child(cx, &job, finished, unknown, self.live.as_ref());
                 self.follow_with(follow_up);
                 return None;
             }
-            Task::ReadCronJob(_) => ReconcileRequest::GetCronJob { key: inputs.base.key.clone() },
+            Task::ReadCronJob(_) => ReconcileRequest::GetCronJob { key: cx.inputs.base.key.clone() },
             Task::SwitchToLive(live) => {
-                let additions = drafts.status.additions_to(&inputs.base.status);
+                let additions = cx.drafts.status.additions_to(&cx.inputs.base.status);
                 self.tasks.push_front(Task::Reapply(Box::new(additions)));
                 // They were found for the copy that is replaced.
                 self.requested.clear();
                 return Some(Next::Rebase(NewBase::Live(live)));
             }
             Task::Reapply(additions) => {
-                list_active(inputs, drafts, outputs);
-                drafts.status.reapply(*additions);
+                list_active(cx);
+                cx.drafts.status.reapply(*additions);
                 return None;
             }
             Task::CheckUnlisted(ref job) => ReconcileRequest::GetJob { key: job.key.clone() },
-            Task::Reference(ref reference) => check_reference(inputs, drafts, outputs, reference)?,
+            Task::Reference(ref reference) => check_reference(cx, reference)?,
             // An earlier response has made the lookup unnecessary.
-            Task::Lookup(RunId::Scheduled(at)) if !drafts.memory.runs.needs_lookup(at) => return None,
+            Task::Lookup(RunId::Scheduled(at)) if !cx.drafts.memory.runs.needs_lookup(at) => return None,
             // The Job is in the cache, and has already been handled as a child.
-            Task::Lookup(RunId::Scheduled(at)) if cache_has_run(inputs, drafts, at) => {
-                on_found(inputs, drafts.memory, at);
+            Task::Lookup(RunId::Scheduled(at)) if cache_has_run(cx.inputs, cx.drafts, at) => {
+                on_found(cx.inputs, cx.drafts.memory, at);
                 return None;
             }
-            Task::Lookup(ref run) => ReconcileRequest::GetJob { key: inputs.job_key(run) },
+            Task::Lookup(ref run) => ReconcileRequest::GetJob { key: cx.inputs.job_key(run) },
         };
         self.awaiting = Some(task);
         Some(Next::Request(request))
@@ -157,40 +146,34 @@ impl SyncStatus {
 }
 
 impl Phase for SyncStatus {
-    fn advance(&mut self, inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> Next {
-        if inputs.is_timed {
-            self.deletion_budget.set_time(inputs.time);
+    fn advance(&mut self, cx: &mut PhaseContext<'_, '_>) -> Next {
+        if cx.inputs.is_timed {
+            self.deletion_budget.set_time(cx.inputs.time);
         }
-        while let Some(task) = self.next_task(inputs, drafts, outputs) {
-            if let Some(next) = self.start(inputs, drafts, outputs, task) {
+        while let Some(task) = self.next_task(cx) {
+            if let Some(next) = self.start(cx, task) {
                 return next;
             }
         }
         Next::Finished(Handoff::Requested(std::mem::take(&mut self.requested)))
     }
 
-    fn on_response(
-        &mut self,
-        inputs: &Inputs<'_>,
-        drafts: &mut Drafts<'_>,
-        outputs: &mut Outputs,
-        response: ReconcileResponse,
-    ) -> Flow {
+    fn on_response(&mut self, cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Flow {
         match self.awaiting.take() {
-            Some(Task::DeleteOld(job)) => match on_old_deleted(inputs, drafts, outputs, &job, response) {
+            Some(Task::DeleteOld(job)) => match on_old_deleted(cx, &job, response) {
                 Deletion::Done => {}
                 Deletion::Failed => self.deletion_budget.on_failure(),
                 Deletion::Withdrawn => self.tasks.clear(),
             },
             Some(Task::ReadCronJob(job)) => {
-                let live = on_live_cronjob(inputs, drafts.memory, outputs, response)?;
-                self.follow_with(resolve_unlisted_child(inputs, drafts, outputs, &job, &live));
+                let live = on_live_cronjob(cx.inputs, cx.drafts.memory, cx.outputs, response)?;
+                self.follow_with(resolve_unlisted_child(cx, &job, &live));
                 self.live = Some(live);
             }
-            Some(Task::CheckUnlisted(job)) => on_unlisted_run_read(inputs, drafts, outputs, &job, response)?,
-            Some(Task::Reference(reference)) => on_referenced_job(inputs, drafts, outputs, &reference, response)?,
-            Some(Task::Lookup(RunId::Scheduled(at))) => on_lookup(inputs, drafts, outputs, at, response)?,
-            Some(Task::Lookup(run)) => on_requested_lookup(inputs, drafts, outputs, &run, response)?,
+            Some(Task::CheckUnlisted(job)) => on_unlisted_run_read(cx, &job, response)?,
+            Some(Task::Reference(reference)) => on_referenced_job(cx, &reference, response)?,
+            Some(Task::Lookup(RunId::Scheduled(at))) => on_lookup(cx, at, response)?,
+            Some(Task::Lookup(run)) => on_requested_lookup(cx, &run, response)?,
             Some(Task::Child { .. } | Task::SwitchToLive(_) | Task::Reapply(_)) | None => {}
         }
         Continue(())
@@ -209,47 +192,47 @@ impl Phase for SyncStatus {
 }
 
 /// Collects the CronJob's Jobs, and applies the writes that the caches do not show yet.
-fn collect_jobs(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) -> RequestedRuns {
-    let lacks_history = drafts.memory.runs.journal.is_blank();
-    let (children, never_cached) = drafts.memory.writes.children(inputs.cache, &inputs.base, inputs.now);
+fn collect_jobs(cx: &mut PhaseContext<'_, '_>) -> RequestedRuns {
+    let lacks_history = cx.drafts.memory.runs.journal.is_blank();
+    let (children, never_cached) = cx.drafts.memory.writes.children(cx.inputs.cache, &cx.inputs.base, cx.inputs.now);
     // A CronJob without a history and without Jobs needs no memory for a history yet.
     if !lacks_history || !children.is_empty() {
-        begin_to_track(inputs, &mut drafts.memory.runs.journal);
+        begin_to_track(cx.inputs, &mut cx.drafts.memory.runs.journal);
     }
     // Add what earlier reconciles could not write.
-    drafts.status.raise_times(drafts.memory.started(), drafts.memory.writes.unwritten_success());
+    cx.drafts.status.raise_times(cx.drafts.memory.started(), cx.drafts.memory.writes.unwritten_success());
     if let Some(at) = never_cached {
-        drafts.memory.runs.note(at, Observation::Unconfirmed);
+        cx.drafts.memory.runs.note(at, Observation::Unconfirmed);
     }
-    drafts.children = children.into_iter().filter(|job| inputs.is_child(job)).collect();
-    list_active(inputs, drafts, outputs);
-    list_unrecorded(inputs, drafts, outputs);
-    let requested = recover_requests(inputs, drafts, outputs);
+    cx.drafts.children = children.into_iter().filter(|job| cx.inputs.is_child(job)).collect();
+    list_active(cx);
+    list_unrecorded(cx);
+    let requested = recover_requests(cx);
     // Record the outcomes of finished Jobs before the history limits delete any of them.
-    drafts.children.clone().iter().for_each(|job| observe_end(inputs, drafts, outputs, job));
-    drop_ended_jobs(inputs, drafts, outputs);
+    cx.drafts.children.clone().iter().for_each(|job| observe_end(cx, job));
+    drop_ended_jobs(cx);
     if lacks_history {
-        report_lost_pause(inputs, &mut drafts.memory.runs.journal, outputs);
+        report_lost_pause(cx.inputs, &mut cx.drafts.memory.runs.journal, cx.outputs);
     }
     requested
 }
 
 /// The tasks of a stage. They depend on the result of the stages before it.
-fn tasks_of(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs, stage: Stage) -> VecDeque<Task> {
+fn tasks_of(cx: &mut PhaseContext<'_, '_>, stage: Stage) -> VecDeque<Task> {
     match stage {
         Stage::History => {
-            let mut beyond = beyond_limits(inputs, drafts, outputs);
-            drafts.memory.cleanup.put_failed_last(&mut beyond);
+            let mut beyond = beyond_limits(cx.inputs, cx.drafts, cx.outputs);
+            cx.drafts.memory.cleanup.put_failed_last(&mut beyond);
             beyond.into_iter().map(Task::DeleteOld).collect()
         }
         Stage::Children { finished, unknown } => {
-            drafts.children.iter().map(|job| Task::Child { job: job.clone(), finished, unknown }).collect()
+            cx.drafts.children.iter().map(|job| Task::Child { job: job.clone(), finished, unknown }).collect()
         }
         Stage::ActiveList => {
-            let uids = drafts.children.iter().map(|job| &job.uid);
-            let children: BTreeSet<&Uid> = uids.filter(|uid| drafts.status.is_active(uid)).collect();
+            let uids = cx.drafts.children.iter().map(|job| &job.uid);
+            let children: BTreeSet<&Uid> = uids.filter(|uid| cx.drafts.status.is_active(uid)).collect();
             let childless = |reference: &&ObjectReference| !children.contains(&reference.uid);
-            drafts.status.active().iter().filter(childless).cloned().map(Box::new).map(Task::Reference).collect()
+            cx.drafts.status.active().iter().filter(childless).cloned().map(Box::new).map(Task::Reference).collect()
         }
     }
 }
@@ -261,18 +244,18 @@ fn cache_has_run(inputs: &Inputs<'_>, drafts: &Drafts<'_>, at: WallTime) -> bool
 }
 
 /// Rule `deleted-job-ends`: a run is over once its Pods have ended, even if a finalizer keeps its deleted Job.
-fn drop_ended_jobs(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &mut Outputs) {
-    for uid in &inputs.ended_jobs {
-        let job = drafts.children.iter().find(|job| job.uid == *uid && job.finish.is_none()).cloned();
-        let Some(job) = job.filter(|job| job.scheduled_time <= inputs.base.status.last_schedule_time) else {
+fn drop_ended_jobs(cx: &mut PhaseContext<'_, '_>) {
+    for uid in &cx.inputs.ended_jobs {
+        let job = cx.drafts.children.iter().find(|job| job.uid == *uid && job.finish.is_none()).cloned();
+        let Some(job) = job.filter(|job| job.scheduled_time <= cx.inputs.base.status.last_schedule_time) else {
             continue;
         };
-        if drafts.status.is_active(uid) {
-            observe_deleted(inputs, drafts, outputs, &job, JobResult::Unknown);
-            drafts.status.drop_active(uid);
+        if cx.drafts.status.is_active(uid) {
+            observe_deleted(cx, &job, JobResult::Unknown);
+            cx.drafts.status.drop_active(uid);
         }
-        drafts.children.retain(|job| job.uid != *uid);
-        drafts.memory.writes.on_deleted(uid);
+        cx.drafts.children.retain(|job| job.uid != *uid);
+        cx.drafts.memory.writes.on_deleted(uid);
     }
 }
 
