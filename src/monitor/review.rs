@@ -96,38 +96,44 @@ impl CronJobSnapshot {
         let unrecorded = analysis.newest_unrecorded();
         let facts = Facts { outage_end: watch.outage_end, ..analysis.facts(unrecorded.as_ref()) };
         let mut review = Review::of(assess(&facts));
-        analysis.review_jobs(watch, &mut review);
+        let reviewer = Reviewer { analysis: &analysis };
+        reviewer.review_jobs(watch, &mut review);
         // The runs that no controller starts are left to the one that takes over, which knows the policies.
         if self.cronjob.controller == Controller::Other && !self.has_zero_deadline() {
-            review.wrong_zone = analysis.new_wrong_zone(watch);
+            review.wrong_zone = reviewer.new_wrong_zone(watch);
             if let Ok(pending_runs) = &analysis.pending_runs
                 && !analysis.has_other_times()
             {
-                analysis.review_skips(pending_runs, watch, &mut review);
+                reviewer.review_skips(pending_runs, watch, &mut review);
             }
         }
         review
     }
 }
 
-impl Analysis<'_> {
+/// Finds the outcomes that the run history lacks.
+struct Reviewer<'a> {
+    analysis: &'a Analysis<'a>,
+}
+
+impl Reviewer<'_> {
     /// See [`Review::wrong_zone`]. Only a run that was scheduled since the watch began counts.
     fn new_wrong_zone(&self, watch: &Watch) -> Option<(u32, String)> {
-        if self.unexpected_run()?.scheduled_time < watch.since {
+        if self.analysis.unexpected_run()?.scheduled_time < watch.since {
             return None;
         }
-        let hash = self.zone_hash();
-        if self.history().reports.wrong_zone == Some(hash) {
+        let hash = self.analysis.zone_hash();
+        if self.analysis.history().reports.wrong_zone == Some(hash) {
             return None;
         }
-        Some((hash, self.zone_warning()))
+        Some((hash, self.analysis.zone_warning()))
     }
 
     /// Adds the outcomes of the finished and the deleted Jobs that this controller did not start, in the order in which
     /// they ended.
     fn review_jobs(&self, watch: &Watch, review: &mut Review) {
         let mut runs: Vec<(&Arc<JobObject>, FinishedRun)> = Vec::new();
-        for job in self.snapshot.jobs.iter().flatten() {
+        for job in self.analysis.snapshot.jobs.iter().flatten() {
             if self.is_foreign(job)
                 && let Some(run) = self.outcome_of_finished(job)
             {
@@ -140,13 +146,13 @@ impl Analysis<'_> {
             }
             // `release --hand-back-jobs` creates such a Job again, and its run goes on.
             let may_be_handed_back = job.managed_by().is_some();
-            let successor = self.snapshot.job(&job.key.name);
+            let successor = self.analysis.snapshot.job(&job.key.name);
             if may_be_handed_back && successor.is_some_and(|new| new.uid != job.uid && new.managed_by().is_none()) {
                 continue;
             }
             let run = self.outcome_of_deleted(job, *deleted_at);
             let final_at = *deleted_at + SETTLED_AFTER;
-            if (may_be_handed_back || self.may_be_replaced(&run)) && self.now < final_at {
+            if (may_be_handed_back || self.may_be_replaced(&run)) && self.analysis.now < final_at {
                 review.is_ahead = true;
                 review.revisit(final_at);
             } else {
@@ -154,7 +160,7 @@ impl Analysis<'_> {
             }
         }
         runs.retain(|(_, run)| self.adds_to_history(run));
-        runs.sort_by_key(|(_, run)| (run.end().unwrap_or(self.now), run.at));
+        runs.sort_by_key(|(_, run)| (run.end().unwrap_or(self.analysis.now), run.at));
         for (job, run) in runs {
             review.outcomes.push(Observed::Finished(run, job.job.clone()));
         }
@@ -163,11 +169,11 @@ impl Analysis<'_> {
     /// Whether a user or another controller created `job`. The reconcile itself records the runs that this controller
     /// starts.
     fn is_foreign(&self, job: &JobObject) -> bool {
-        let cronjob = &self.snapshot.cronjob;
+        let cronjob = &self.analysis.snapshot.cronjob;
         if cronjob.controller == Controller::Other {
             return true;
         }
-        if job.scheduled_time.is_some_and(|at| recorded::is_created_again(self.history(), at, job)) {
+        if job.scheduled_time.is_some_and(|at| recorded::is_created_again(self.analysis.history(), at, job)) {
             return true;
         }
         if job.scheduled_time.is_some() || recorded::scheduled_time(cronjob, job).is_some() {
@@ -176,26 +182,26 @@ impl Analysis<'_> {
         let Some((id, _)) = job.request.as_deref() else { return true };
         let id: &str = id;
         let is_known_request =
-            self.history().progress(id).is_some() || cronjob.open_requests().any(|request| *request.id == *id);
+            self.analysis.history().progress(id).is_some() || cronjob.open_requests().any(|request| *request.id == *id);
         !is_known_request && !job.is_ours
     }
 
     fn adds_to_history(&self, run: &FinishedRun) -> bool {
-        let history = self.history();
+        let history = self.analysis.history();
         let is_new = history.lacks(run) && history.was_never_trimmed(run);
         is_new || history.lacks_cause(run)
     }
 
     /// Returns `None` if `job` has not finished.
     fn outcome_of_finished(&self, job: &JobObject) -> Option<FinishedRun> {
-        let (request, at) = recorded::identity(&self.snapshot.cronjob, job, self.now);
+        let (request, at) = recorded::identity(&self.analysis.snapshot.cronjob, job, self.analysis.now);
         let name = request.as_ref().map(|_| job.key.name.clone());
         Some(FinishedRun { request, job: name, ..FinishedRun::of(at, job)? })
     }
 
     /// The outcome of a Job that was deleted before it finished.
     fn outcome_of_deleted(&self, job: &JobObject, deleted_at: WallTime) -> FinishedRun {
-        let (request, at) = recorded::identity(&self.snapshot.cronjob, job, self.now);
+        let (request, at) = recorded::identity(&self.analysis.snapshot.cronjob, job, self.analysis.now);
         let is_replaced = request.is_none() && self.was_replaced(at, deleted_at);
         let result = if is_replaced { JobResult::Replaced } else { JobResult::Unknown };
         let name = request.as_ref().map(|_| job.key.name.clone());
@@ -205,7 +211,7 @@ impl Analysis<'_> {
 
     /// Whether a later run can still show that `concurrencyPolicy: Replace` has deleted the Job of `run`.
     fn may_be_replaced(&self, run: &FinishedRun) -> bool {
-        self.snapshot.cronjob.spec.policy == Policy::Replace
+        self.analysis.snapshot.cronjob.spec.policy == Policy::Replace
             && run.request.is_none()
             && run.result == JobResult::Unknown
     }
@@ -213,15 +219,16 @@ impl Analysis<'_> {
     /// Whether `concurrencyPolicy: Replace` explains the deletion of the run scheduled `at`: the next one was due, or
     /// it has started because the other controller's clock is ahead of ours.
     fn was_replaced(&self, at: WallTime, deleted_at: WallTime) -> bool {
-        if self.snapshot.cronjob.spec.policy != Policy::Replace {
+        if self.analysis.snapshot.cronjob.spec.policy != Policy::Replace {
             return false;
         }
         // Once the deletion is recorded, a run that starts later says nothing about it.
-        let is_recorded = self.history().scheduled().any(|run| run.at == at && run.result == JobResult::Unknown);
-        if !is_recorded && self.scheduled().any(|run| run.scheduled_time > at && run.job.is_some()) {
+        let is_recorded =
+            self.analysis.history().scheduled().any(|run| run.at == at && run.result == JobResult::Unknown);
+        if !is_recorded && self.analysis.scheduled().any(|run| run.scheduled_time > at && run.job.is_some()) {
             return true;
         }
-        let Ok(pending_runs) = &self.pending_runs else { return false };
+        let Ok(pending_runs) = &self.analysis.pending_runs else { return false };
         let next = pending_runs.times_after(at).next();
         next.is_some_and(|next| next <= deleted_at + SETTLED_AFTER)
     }
@@ -229,34 +236,36 @@ impl Analysis<'_> {
     /// Adds the scheduled times that the other controller has skipped. It goes through them in order, and stops at the
     /// first whose outcome is not final yet.
     fn review_skips(&self, pending_runs: &PendingRuns, watch: &Watch, review: &mut Review) {
-        let history = self.history();
-        let known_through = history.skipped_through(self.now).max(history.edited_at());
-        let Some(start) = known_through.max(history.scheduling.observed).max(self.cronjob.creation_time) else {
+        let history = self.analysis.history();
+        let known_through = history.skipped_through(self.analysis.now).max(history.edited_at());
+        let Some(start) = known_through.max(history.scheduling.observed).max(self.analysis.cronjob.creation_time)
+        else {
             return;
         };
         let mut last_seen = known_through;
         for at in pending_runs.times_after(pending_runs.align(start)).take(LONGEST_GAP) {
             let previous = last_seen.replace(at);
-            if self.is_recorded(at) || self.had_deleted_job(at, watch) {
+            if self.analysis.is_recorded(at) || self.had_deleted_job(at, watch) {
                 continue;
             }
-            if at > self.now {
+            if at > self.analysis.now {
                 review.revisit(at + SETTLED_AFTER);
                 return;
             }
-            let run = self.infer(pending_runs, at);
+            let run = self.analysis.infer(pending_runs, at);
             if run.skip_reason() == Some(Reason::CreateFailed)
-                && let Some(event) = self.evidence.events(&self.snapshot.cronjob.uid, "FailedCreate").next()
+                && let Some(event) =
+                    self.analysis.evidence.events(&self.analysis.snapshot.cronjob.uid, "FailedCreate").next()
             {
                 let newest = pending_runs.newest().unwrap_or(at);
                 review.create_error = Some(CreateError { at: newest, message: event.message.rejection() });
             }
 
-            let closes_at = self.closes_at(pending_runs, at);
+            let closes_at = self.analysis.closes_at(pending_runs, at);
             // The other controller may have requested the Job at the last moment.
             let may_be_in_flight = matches!(run.skip_reason(), None | Some(Reason::Deadline));
             let final_at = closes_at.map(|end| end + if may_be_in_flight { LONGEST_ADMISSION } else { SETTLED_AFTER });
-            if final_at.is_none_or(|final_at| final_at > self.now) {
+            if final_at.is_none_or(|final_at| final_at > self.analysis.now) {
                 review.is_ahead |= run.is_problem();
                 review.blocked = self.blocked_state(&run, at);
                 if let Some(final_at) = final_at {
@@ -278,20 +287,20 @@ impl Analysis<'_> {
             let reason = run.skip_reason().unwrap_or(default_reason);
             review.add_skip(SkippedRuns::one(at, SkipCause::with_job(reason, run.blocked_by)), previous);
         }
-        review.revisit(self.now + GRACE);
+        review.revisit(self.analysis.now + GRACE);
     }
 
     /// Whether the scheduled time `at` had a Job that was deleted before it finished.
     fn had_deleted_job(&self, at: WallTime, watch: &Watch) -> bool {
         watch.unfinished.iter().any(|(job, _)| {
-            let scheduled = recorded::scheduled_time(&self.snapshot.cronjob, job);
+            let scheduled = recorded::scheduled_time(&self.analysis.snapshot.cronjob, job);
             scheduled.map(unix_minutes) == Some(unix_minutes(at))
         })
     }
 
     /// Whether the history, a Job or an event shows a scheduled run after `at`.
     fn has_later_record(&self, at: WallTime) -> bool {
-        self.scheduled().any(|run| run.scheduled_time > at && run.source != RunSource::Inferred)
+        self.analysis.scheduled().any(|run| run.scheduled_time > at && run.source != RunSource::Inferred)
     }
 
     /// What to store about why `run`, which is scheduled `at`, has not started. Nothing is stored if a user asked for
@@ -301,7 +310,7 @@ impl Analysis<'_> {
         if reason.by_user() {
             return None;
         }
-        let since = match &self.history().scheduling.blocked {
+        let since = match &self.analysis.history().scheduling.blocked {
             Some(stored) if stored.cause.reason == reason => stored.since,
             _ => at,
         };

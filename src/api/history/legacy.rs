@@ -6,7 +6,7 @@
 //! `trimmedEnd`.
 //!
 //! Two values cannot be converted here. `Plan::outstanding` derives a missing set from the CronJob's policy, and
-//! `query/recorded.rs` needs the Job to correct the time of a manual run.
+//! `query/runs/recorded.rs` needs the Job to correct the time of a manual run.
 
 use crate::api::incident::WireAnnouncement;
 use crate::model::{Announcement, Days, Health, History, IncidentCondition, TrimmedEnds};

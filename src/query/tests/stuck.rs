@@ -1,7 +1,7 @@
 //! The advice for Jobs that are stuck before their main container has started.
 
 use super::*;
-use crate::query::details::OutdatedJobs;
+use crate::query::runs::evidence::OutdatedJobs;
 
 /// The Job of 08:00 has a Pod that is not ready.
 fn unready() -> Case {

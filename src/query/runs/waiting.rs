@@ -1,0 +1,360 @@
+//! Explains a run that waits for other CronJobs.
+//!
+//! With the annotation `after`, a run waits for an *upstream* CronJob to succeed, which may itself wait for another.
+//! [`Analysis::with_root_cause`] follows that chain to its end, and describes what it finds there. With the annotation
+//! `pool`, a run waits for a slot, and the description names the Jobs that hold the slots.
+
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::analysis::Analysis;
+use crate::health::{GRACE, HealthReason, assess};
+use crate::model::{Reason, SkipCause, WallTime, earlier_of};
+use crate::plan::{Budget, UpstreamState};
+use crate::query::{AsOf, CronJobSnapshot, Health, Neighbours, PoolState, Run, RunOutcome, text};
+
+/// How many upstreams are followed.
+const LONGEST_CHAIN: usize = 100;
+/// How many upstreams or Jobs a message names.
+const NAMED: usize = 3;
+/// How long a run may wait for a later run of its upstream, if the one that it needs does not exist.
+const LONGEST_WAIT: TimeDelta = TimeDelta::hours(1);
+/// How long a run may wait for an upstream that has no visible problem. Most problems show much sooner, by the
+/// upstream's own limits.
+const LONGEST_ROUTINE_WAIT: TimeDelta = TimeDelta::hours(24);
+
+/// The state of the CronJob at the end of a chain of waits.
+struct Root {
+    /// Completes a sentence after the CronJob's name or after "which".
+    text: String,
+    /// One word for what a user has to repair, if anything.
+    problem: Option<String>,
+    /// When the run that the chain waits for has succeeded.
+    succeeded: Option<WallTime>,
+}
+
+impl Root {
+    fn harmless(text: impl Into<String>) -> Self {
+        Self { text: text.into(), problem: None, succeeded: None }
+    }
+
+    fn problem(text: String, word: impl Into<String>) -> Self {
+        Self { text, problem: Some(word.into()), succeeded: None }
+    }
+
+    /// When the wait of a run that was due at `due` has lasted too long, and the problem that it then is.
+    fn limit(&self, due: WallTime) -> (WallTime, Self) {
+        if let Some(succeeded) = self.succeeded {
+            let text = "has succeeded according to its status, but neither its history nor a Job shows for which run";
+            return (succeeded.max(due) + GRACE, Self::problem(text.to_owned(), "UpstreamResultLost"));
+        }
+        let text = format!("{}, after a wait of more than a day", self.text);
+        (due + LONGEST_ROUTINE_WAIT, Self::problem(text, "UpstreamOverdue"))
+    }
+
+    /// The problem of `run`, as in "failed: Container main was OOM-killed".
+    fn problem_of(verb: &str, run: &Run) -> Self {
+        let word = match run.label() {
+            Some(label) => label.to_owned(),
+            None => run.outcome.to_string(),
+        };
+        Self::problem(with_message(verb, run), word)
+    }
+}
+
+fn with_message(verb: &str, run: &Run) -> String {
+    match &run.message {
+        Some(message) => format!("{verb}: {message}"),
+        None => verb.to_owned(),
+    }
+}
+
+pub(in crate::query) fn waits_for_slot(run: &Run) -> bool {
+    run.outcome == RunOutcome::Waiting && run.skip_reason() == Some(Reason::Pool)
+}
+
+/// As in "load waits for clean, which waits for extract". The middle of a long `chain` is left out.
+fn describe_chain(cronjob: &str, verb: &str, chain: &[Arc<str>]) -> String {
+    let mut message = format!("{cronjob} {verb} {}", chain[0]);
+    for (index, name) in chain.iter().enumerate().skip(1) {
+        if index < NAMED - 1 || chain.len() == NAMED {
+            message += &format!(", which {verb} {name}");
+        } else if index == chain.len() - 1 {
+            message += &format!(", and through {} more for {name}", chain.len() - NAMED);
+        }
+    }
+    message
+}
+
+impl CronJobSnapshot {
+    /// The upstream that keeps the run scheduled `at` from starting, judged from the upstreams' current state.
+    fn upstream_obstacle(&self, neighbours: &dyn Neighbours, at: WallTime, as_of: AsOf) -> Option<SkipCause> {
+        let obstacle = UpstreamState::obstacle(self.after(), |name| match self.upstream(neighbours, name) {
+            Some(upstream) => upstream.state_for(self, at, as_of),
+            None => UpstreamState::Awaited,
+        });
+        obstacle.map(|obstacle| obstacle.cause)
+    }
+
+    /// The state of the run that the run of `dependent` at `at` needs from this CronJob.
+    pub(in crate::query) fn state_for(&self, dependent: &Self, at: WallTime, as_of: AsOf) -> UpstreamState {
+        self.plan(as_of).upstream_state(&dependent.cronjob, at, self.jobs.as_deref().unwrap_or_default())
+    }
+
+    /// Describes the pool in which this CronJob waits for a slot. That is a problem only if all Jobs in it are stuck.
+    fn pool_wait(&self, neighbours: &dyn Neighbours) -> Option<Root> {
+        let key = self.pool_key()?;
+        let PoolState { limit, holders, queue, .. } = neighbours.pool(&key)?;
+        let position = match self.queue_entry().and_then(|entry| queue.binary_search(&entry).ok()) {
+            Some(index) => format!(", place {} of {} in the queue", index + 1, queue.len()),
+            None => String::new(),
+        };
+        let mut text = format!("waits for a slot in pool {} (limit {limit}{position})", key.name);
+        let jobs: Vec<&str> = holders.iter().take(NAMED).map(|holder| &*holder.job).collect();
+        match holders.len() {
+            0 => {}
+            1 => text += &format!(", held by Job {}", jobs[0]),
+            2..=NAMED => text += &format!(", held by Jobs {}", jobs.join(", ")),
+            count => text += &format!(", held by Jobs {} and {} more", jobs.join(", "), count - NAMED),
+        }
+        if holders.iter().all(|holder| holder.stuck.is_some())
+            && let Some(first) = holders.first()
+            && let Some(cause) = &first.stuck
+        {
+            text += &format!(". Job {} is stuck: {cause}", first.job);
+            return Some(Root::problem(text, cause.kind.as_str()));
+        }
+        Some(Root::harmless(text))
+    }
+}
+
+impl Analysis<'_> {
+    /// The wait that the controller has stored in the history for the run scheduled `at`.
+    pub(in crate::query) fn stored_wait(&self, at: WallTime) -> Option<SkipCause> {
+        let blocked = self.history().scheduling.blocked.as_ref()?;
+        if !blocked.cause.reason.is_wait() || blocked.since > at {
+            return None;
+        }
+        let still_applies = match blocked.cause.reason {
+            Reason::Backlog => !self.snapshot.is_observed(),
+            _ => self.snapshot.is_coordinated(),
+        };
+        still_applies.then(|| blocked.cause.clone())
+    }
+
+    /// The wait that the state of the other CronJobs implies for the pending run scheduled `at`.
+    pub(in crate::query) fn implied_wait(&self, at: WallTime) -> Option<SkipCause> {
+        let neighbours = self.snapshot.neighbours.as_deref()?;
+        if let Some(upstream) = self.snapshot.upstream_obstacle(neighbours, at, self.as_of()) {
+            return Some(upstream);
+        }
+        let pool = self.pool()?;
+        if pool.holders.len() < pool.limit as usize {
+            return None;
+        }
+        Some(SkipCause::with_job(Reason::Pool, Some(pool.holders.first()?.job.clone())))
+    }
+
+    pub(in crate::query) fn pool(&self) -> Option<&PoolState> {
+        self.snapshot.neighbours.as_ref()?.pool(&self.snapshot.pool_key()?)
+    }
+
+    /// Adds what the other CronJobs show about a run that waits or has waited for them.
+    pub(in crate::query) fn with_root_cause(&self, mut run: Run) -> Run {
+        let Some(neighbours) = self.snapshot.neighbours.as_deref() else { return run };
+        let name = &self.cronjob.key.name;
+        if waits_for_slot(&run) {
+            if let Some(Root { text, problem, .. }) = self.snapshot.pool_wait(neighbours) {
+                run.message = Some(format!("{name} {text}"));
+                run.root_cause = problem;
+            }
+            return run;
+        }
+        let Some(first) = run.waits_for.first().cloned() else { return run };
+        let is_current = run.outcome == RunOutcome::Waiting;
+        let mut chain = vec![first];
+        let Some((mut root, _)) = self.follow_chain(neighbours, &mut chain, run.last_time(), is_current) else {
+            return run;
+        };
+        if is_current && root.problem.is_none() {
+            let (limit, overdue) = root.limit(run.last_time());
+            if limit <= self.now {
+                root = overdue;
+            } else {
+                run.routine_until = Some(limit);
+            }
+        }
+        let verb = match run.skip_reason() {
+            Some(Reason::UpstreamSkipped) => "runs after",
+            _ if is_current => "waits for",
+            _ => "waited for",
+        };
+        Run {
+            message: Some(format!("{}, which {}", describe_chain(name, verb, &chain), root.text)),
+            root_cause: root.problem,
+            waits_for: chain,
+            ..run
+        }
+    }
+
+    /// The scheduled time for which the waiting `run` needs a success of the last CronJob in its chain.
+    pub(in crate::query) fn time_needed_from_root(&self, run: &Run) -> Option<WallTime> {
+        let neighbours = self.snapshot.neighbours.as_deref()?;
+        let mut chain = vec![run.waits_for.first()?.clone()];
+        let mut waiting = run.last_time();
+        // Runs that each need to start do so in order, so the oldest holds up the others.
+        if self.needs_every_time()
+            && let Some(oldest) = self.candidate
+        {
+            waiting = waiting.min(oldest);
+        }
+        let (_, at) = self.follow_chain(neighbours, &mut chain, waiting, true)?;
+        Some(at)
+    }
+
+    /// Appends to `chain` each further upstream that the last one waits for, and describes the end of the chain.
+    /// Also returns the scheduled time that is needed there, or `None` if the first upstream cannot be found.
+    ///
+    /// `waiting` is the scheduled time of our own run. `is_current` says that it is still waiting, and was not skipped.
+    fn follow_chain(
+        &self,
+        neighbours: &dyn Neighbours,
+        chain: &mut Vec<Arc<str>>,
+        waiting: WallTime,
+        is_current: bool,
+    ) -> Option<(Root, WallTime)> {
+        let (mut at, mut needs_every_time) = (waiting, self.needs_every_time());
+        let mut snapshot = self.snapshot.upstream(neighbours, chain.first()?)?;
+        loop {
+            let upstream = Analysis::new(&snapshot, self.as_of(), self.evidence);
+            if !is_current && upstream.plan.lost_to_clock_change(at).is_some() {
+                return Some((Root::harmless("had no run, because the clocks went forward"), at));
+            }
+            at = upstream.plan.needed_for(at).unwrap_or(at);
+            let unrecorded = upstream.newest_unrecorded();
+            let may_stand_in = is_current && !(needs_every_time && upstream.needs_every_time());
+            needs_every_time = upstream.needs_every_time();
+            let needed = if may_stand_in { upstream.run_since(at, unrecorded.as_ref()) } else { upstream.run_at(at) };
+
+            if let Some(run) = &needed
+                && let Some(name) = upstream.awaited_upstream(neighbours, run, at)
+                && chain.len() < LONGEST_CHAIN
+                && !chain.contains(&name)
+                && let Some(next) = snapshot.upstream(neighbours, &name)
+            {
+                at = at.max(run.last_time());
+                chain.push(next.cronjob.key.name.clone());
+                snapshot = next;
+                continue;
+            }
+
+            if needed.as_ref().is_some_and(waits_for_slot)
+                && let Some(root) = snapshot.pool_wait(neighbours)
+            {
+                return Some((root, at));
+            }
+            let root = upstream.describe_as_root(needed.as_ref(), unrecorded.as_ref(), is_current);
+            let is_idle = is_current && needed.is_none() && root.problem.is_none();
+            if is_idle && let Some(not_due) = self.not_due(&upstream, at, waiting) {
+                return Some((not_due, at));
+            }
+            return Some((root, at));
+        }
+    }
+
+    /// The newest run at or after the time `at`. A later or a manual run can still release a dependent that waits.
+    fn run_since(&self, at: WallTime, unrecorded: Option<&Run>) -> Option<Run> {
+        unrecorded.into_iter().chain(&self.recorded).find(|run| run.last_time() >= at).cloned()
+    }
+
+    /// The run that was scheduled `at`. It is inferred if necessary, because a skip may not be recorded yet.
+    pub(in crate::query) fn run_at(&self, at: WallTime) -> Option<Run> {
+        if let Some(run) = self.scheduled().find(|run| run.covers(at)) {
+            return Some(run.clone());
+        }
+        if Some(at) <= self.snapshot.cronjob.creation_time {
+            return None;
+        }
+        Some(self.infer(self.pending_runs.as_ref().ok()?, at))
+    }
+
+    /// The name of the upstream that `run` waits or waited for. If a waiting run has no known reason, it is derived
+    /// from the upstreams' state for the time `at`.
+    fn awaited_upstream(&self, neighbours: &dyn Neighbours, run: &Run, at: WallTime) -> Option<Arc<str>> {
+        if let Some(name) = run.waits_for.first() {
+            return Some(name.clone());
+        }
+        if run.outcome != RunOutcome::Waiting || run.reason.is_some() {
+            return None;
+        }
+        self.snapshot.upstream_obstacle(neighbours, at, self.as_of())?.job
+    }
+
+    /// For an `upstream` that has no run for the time `needed`: the problem, if its next run comes too late for our run
+    /// that is scheduled at `waiting`.
+    fn not_due(&self, upstream: &Analysis<'_>, needed: WallTime, waiting: WallTime) -> Option<Root> {
+        let upstream_next = upstream.pending_runs.as_ref().ok()?.next_run(&mut Budget::full());
+        let own_next = self.pending_runs.as_ref().ok()?.times_after(waiting).next();
+        let limit = earlier_of(waiting + LONGEST_WAIT, own_next);
+        let when = match upstream_next {
+            Some(next) if next < limit => return None,
+            Some(next) => format!("before {}", text::time(next, upstream.zone)),
+            None => "again".to_owned(),
+        };
+        let text = format!("has no run for {} and is not due {when}", text::time(needed, upstream.zone));
+        Some(Root::problem(text, "UpstreamNotDue"))
+    }
+
+    /// Describes this CronJob as the end of a chain. `needed` is its run that the chain waits for, if that exists.
+    fn describe_as_root(&self, needed: Option<&Run>, unrecorded: Option<&Run>, is_current: bool) -> Root {
+        if let Some(run) = needed {
+            if run.outcome.is_failure() {
+                return Root::problem_of("failed", run);
+            }
+            if run.outcome == RunOutcome::Skipped && run.is_skipped_by_user() && !is_current {
+                return Root::harmless(with_message("was skipped", run));
+            }
+        }
+        if is_current && let Some(HealthReason { health, message, cause, .. }) = self.why_stalled(unrecorded) {
+            let text = format!("is {}: {message}", health.as_str().to_lowercase());
+            return Root::problem(text, cause.unwrap_or_else(|| health.to_string()));
+        }
+        if let Some(run) = needed {
+            match run.outcome {
+                RunOutcome::Skipped => return Root::problem_of("was skipped", run),
+                RunOutcome::Unknown => return Root::problem_of("has no known result", run),
+                RunOutcome::Running => return Root::harmless("is still running"),
+                RunOutcome::Succeeded if is_current => {
+                    let succeeded = run.ended().or(self.cronjob.status.last_successful_time);
+                    let is_recorded =
+                        self.history().succeeded_with(self.snapshot.jobs.iter().flatten().map(|job| &**job))
+                            >= Some(run.scheduled_time);
+                    return Root {
+                        succeeded: succeeded.filter(|_| !is_recorded),
+                        ..Root::harmless("has just succeeded")
+                    };
+                }
+                RunOutcome::Succeeded => return Root::harmless("succeeded too late"),
+                RunOutcome::Waiting if run.reason.is_some() => return Root::harmless(with_message("waits", run)),
+                _ => {}
+            }
+        }
+        if !is_current {
+            return Root::harmless("has no record of that run");
+        }
+        // Jitter delays its first run, or it was created after the needed time.
+        if needed.is_none() && self.scheduled().next().is_none() {
+            return Root::harmless("has not run yet");
+        }
+        Root::harmless("has not started")
+    }
+
+    /// Why this CronJob makes no progress now: it is suspended, its controller has no leader, or a run is stuck.
+    fn why_stalled(&self, unrecorded: Option<&Run>) -> Option<HealthReason> {
+        let assessment = assess(&self.facts(unrecorded));
+        let has_no_leader = self.snapshot.no_leader_since().is_some();
+        let mut reasons = assessment.stop.into_iter().chain(assessment.shown);
+        reasons.find(|reason| has_no_leader || reason.health == Health::Suspended).or(assessment.stuck)
+    }
+}

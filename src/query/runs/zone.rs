@@ -1,0 +1,155 @@
+//! Detects that another controller interprets a schedule without `spec.timeZone` in a different time zone than this
+//! program assumes. Its Jobs then appear at unexpected times, and the expected times must not be reported as missed.
+//! Adopting such a CronJob would move its runs.
+//!
+//! With a named zone, the two may still have different data about it. That only adds a note to the explanation.
+
+use chrono::TimeDelta;
+
+use super::analysis::Analysis;
+use crate::api::rfc3339;
+use crate::model::WallTime;
+use crate::plan::{Times, fingerprint, source, stable_hash, times_of};
+use crate::query::{AsOf, Controller, CronJobRecord, CronJobSnapshot, Run};
+use crate::schedule::{TZDB_VERSION, Zone};
+
+/// No two time zones differ by more than this.
+const LARGEST_DIFFERENCE: TimeDelta = TimeDelta::hours(26);
+
+/// Whether a run that was scheduled `at` that time shows that its controller has other `times` than we have. A run
+/// from before the schedule was `edited` shows nothing, and the times of an `@every` schedule depend on no zone.
+fn contradicts(times: &Times, local: Zone, at: WallTime, edited: Option<WallTime>) -> bool {
+    times.interval_s().is_none() && Some(at) > edited && !includes(times, local, at)
+}
+
+fn includes(times: &Times, local: Zone, at: WallTime) -> bool {
+    times.next(at - TimeDelta::seconds(1), local) == Some(at)
+}
+
+impl CronJobRecord {
+    /// Whether it has `spec.timeZone`, or `TZ` or `CRON_TZ` in its schedule.
+    pub(in crate::query) fn names_time_zone(&self) -> bool {
+        self.spec.time_zone.is_some() || self.spec.schedule.contains("TZ")
+    }
+
+    /// Why adoption would move its runs, if its last run shows that the built-in controller has another zone than
+    /// `local`, which is that of our controller.
+    pub(crate) fn zone_obstacle(&self, local: Zone) -> Option<String> {
+        if self.names_time_zone() || self.controller == Controller::Ours {
+            return None;
+        }
+        let last_run = self.status.last_schedule_time?;
+        // The built-in controller ignores the annotation `schedules`, but ours may have run it before a release.
+        for cronjob in [&self.without_policy(), &**self] {
+            if !contradicts(&times_of(cronjob, local).ok()?, local, last_run, self.schedule_unchanged_since()) {
+                return None;
+            }
+        }
+        Some(format!(
+            "it has no spec.timeZone, and its last run, at {}, is not on its schedule in {}. Set spec.timeZone to the \
+             built-in controller's zone. If this controller has that zone already, pass it as --default-time-zone",
+            rfc3339(last_run, 0),
+            local.name()
+        ))
+    }
+
+    /// The earliest time since which the schedule is known to be the same. The time of a field manager also moves when
+    /// it changes another field, so the run history of an observed CronJob often knows an earlier one.
+    fn schedule_unchanged_since(&self) -> Option<WallTime> {
+        let history = self.history.get();
+        let is_observed_schedule = history.scheduling.observed_schedule == Some(fingerprint(self));
+        let by_history = history.scheduling.observed.max(history.edited_at()).filter(|_| is_observed_schedule);
+        by_history.into_iter().chain(self.schedule_written_at).min()
+    }
+}
+
+impl CronJobSnapshot {
+    /// Whether it would run at other times in a time zone that differs by whole hours.
+    pub(in crate::query) fn depends_on_zone(&self, as_of: AsOf) -> bool {
+        let policy = self.cronjob.policy();
+        let has_local_times = policy.calendar.is_some()
+            || policy.exclude != Default::default()
+            || [policy.pause_until, policy.not_before, policy.not_after].iter().any(Option::is_some);
+        has_local_times
+            || self.plan(as_of).pending_runs().is_ok_and(|pending_runs| !pending_runs.times().repeats_hourly())
+    }
+}
+
+impl Analysis<'_> {
+    /// The value of [`ReportState::wrong_zone`](crate::model::ReportState::wrong_zone) for the current schedule and
+    /// zone.
+    pub(crate) fn zone_hash(&self) -> u32 {
+        stable_hash(source(&self.cronjob).into_iter().chain([self.zone.name()]))
+    }
+
+    /// The [run that is off the schedule](Self::off_schedule_run), if the CronJob leaves its zone to the controller.
+    pub(crate) fn unexpected_run(&self) -> Option<&Run> {
+        if self.snapshot.cronjob.names_time_zone() { None } else { self.off_schedule_run() }
+    }
+
+    /// The newest scheduled run with a Job, if another controller has started it and the schedule does not include its
+    /// time. An unnoticed edit of the schedule has the same effect as a wrong zone.
+    fn off_schedule_run(&self) -> Option<&Run> {
+        if self.snapshot.cronjob.controller != Controller::Other {
+            return None;
+        }
+        let pending_runs = self.pending_runs.as_ref().ok()?;
+        let run = self.scheduled().find(|run| run.job.is_some())?;
+        contradicts(pending_runs.times(), self.zone, run.scheduled_time, self.history().edited_at()).then_some(run)
+    }
+
+    fn is_on_schedule(&self, at: WallTime) -> bool {
+        self.pending_runs.as_ref().is_ok_and(|pending_runs| includes(pending_runs.times(), self.zone, at))
+    }
+
+    /// A note if another controller's newest Job is exactly an hour off a schedule with a named zone. That happens when
+    /// a country changes its rules, and only one of the two programs has the new data.
+    pub(in crate::query) fn zone_data_note(&self) -> Option<String> {
+        // Zones such as UTC have had one offset in every version of the data.
+        let has_rules = self.zone.next_change(WallTime::MIN_UTC).is_some();
+        if !self.snapshot.cronjob.names_time_zone() || !has_rules {
+            return None;
+        }
+        let run = self.off_schedule_run()?;
+        let direction = if self.is_on_schedule(run.scheduled_time - TimeDelta::hours(1)) {
+            "later"
+        } else if self.is_on_schedule(run.scheduled_time + TimeDelta::hours(1)) {
+            "earlier"
+        } else {
+            return None;
+        };
+        Some(format!(
+            "Job {} was scheduled an hour {direction} than the schedule says in {}. Unless the schedule was edited \
+             since, the time zone data of the cluster's CronJob controller may differ from that of cronjob-controller \
+             (tzdb {TZDB_VERSION}). Update the one with the older data.",
+            run.job.as_ref()?,
+            self.zone.name()
+        ))
+    }
+
+    /// Whether the controller in charge seems to use other scheduled times, so that a time without a Job may never have
+    /// been due. This ends once a run is overdue in every time zone.
+    pub(crate) fn has_other_times(&self) -> bool {
+        let is_stored = self.snapshot.is_observed() && self.history().reports.wrong_zone == Some(self.zone_hash());
+        if !is_stored && self.unexpected_run().is_none() {
+            return false;
+        }
+        self.overdue_in_every_zone().is_none_or(|overdue| self.now < overdue)
+    }
+
+    /// The time by which the run after `status.lastScheduleTime` is due, whatever the time zone.
+    fn overdue_in_every_zone(&self) -> Option<WallTime> {
+        let last = self.cronjob.status.last_schedule_time?;
+        let next = self.pending_runs.as_ref().ok()?.times_after(last + LARGEST_DIFFERENCE).next()?;
+        Some(next + LARGEST_DIFFERENCE)
+    }
+
+    pub(crate) fn zone_warning(&self) -> String {
+        format!(
+            "Its Jobs are not created at the times that the schedule has in {}, so missed runs are not reported. If \
+             the cluster's CronJob controller uses another time zone, pass that zone as --default-time-zone, or set \
+             spec.timeZone",
+            self.zone.name()
+        )
+    }
+}
