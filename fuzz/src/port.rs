@@ -9,7 +9,7 @@ use axum::Router;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::model::ApiFailure;
 use cronjob_controller::telemetry::{
-    Access, Flag, Health, PortMetrics, Question, Registry, Reviewer, Scope, Status, User, Verdict, answer,
+    Access, Flag, PortMetrics, Probes, Question, Registry, Reviewer, Scope, Status, User, Verdict, answer,
     health_router, metrics_router, pages_router,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -39,7 +39,7 @@ impl Reviewer for Door {
 fn router(clock: &Clock) -> Router {
     let registry = Registry::new();
     let metrics = registry.register(PortMetrics::register);
-    let health = Health::default();
+    let health = Probes::default();
     health.check("caches", Scope::Ready, || Err("not listed yet".to_owned()));
     let flag = Flag { name: "controllers".into(), value: "*".into(), source: "default".into() };
     let pages = metrics_router(registry).merge(pages_router(Status::new(clock), &[flag]));

@@ -11,7 +11,7 @@ use anyhow::bail;
 
 use super::target::{Target, annotation};
 use crate::client::list_leases;
-use crate::query::Controller;
+use crate::query::RunBy;
 
 /// How long to wait for a response if the CronJob appears to be run by our controller. It is long enough for a leader
 /// failover.
@@ -32,16 +32,16 @@ impl Target<'_> {
     pub(super) async fn ping_with(&mut self, value: &str) -> anyhow::Result<bool> {
         let before = self.cronjob();
         if self.is_dry_run() {
-            if before.controller == Controller::Unknown {
+            if before.controller == RunBy::Unknown {
                 self.warn("a dry run cannot check whether cronjob-controller runs this CronJob");
             }
-            return Ok(before.controller != Controller::Other);
+            return Ok(before.controller != RunBy::Other);
         }
         if self.is_ruled_out().await? {
             return Ok(false);
         }
         self.patch(annotation("ping", Some(value))).await?;
-        let timeout = if before.controller == Controller::Ours { RESPONSE_TIMEOUT } else { SHORT_RESPONSE_TIMEOUT };
+        let timeout = if before.controller == RunBy::Ours { RESPONSE_TIMEOUT } else { SHORT_RESPONSE_TIMEOUT };
         // Any new value will do, since another command may have overwritten the annotation.
         let old = before.history.get().scheduling.ping;
         let confirmed =
@@ -54,16 +54,16 @@ impl Target<'_> {
     async fn is_ruled_out(&mut self) -> anyhow::Result<bool> {
         let before = self.cronjob();
         let has_no_lease = async || list_leases(self.client, None).await.is_ok_and(|leases| leases.is_empty());
-        if before.controller == Controller::Other && *self.has_no_lease.get_or_init(has_no_lease).await {
+        if before.controller == RunBy::Other && *self.has_no_lease.get_or_init(has_no_lease).await {
             return Ok(true);
         }
-        if before.controller == Controller::Ours || self.startable_run().is_none() {
+        if before.controller == RunBy::Ours || self.startable_run().is_none() {
             return Ok(false);
         }
         // A run is due. Our controller would start or record it at once. After an edit of the schedule, the built-in
         // controller can leave it unstarted until the next write to the CronJob. The ping must not be the write that
         // starts it, so this only polls.
-        Ok(!self.poll(SHORT_RESPONSE_TIMEOUT, |live| live.controller == Controller::Ours).await?)
+        Ok(!self.poll(SHORT_RESPONSE_TIMEOUT, |live| live.controller == RunBy::Ours).await?)
     }
 
     /// Fails unless the controller confirms a ping. The error ends with `alternative`, which describes what works
@@ -76,7 +76,7 @@ impl Target<'_> {
             bail!("this needs an adopted CronJob, and this one is only observed. Nothing was changed. {alternative}")
         }
         let why = match self.snapshot.cronjob.controller {
-            Controller::Ours => "it is down or overloaded, has been removed, or cannot store the run history",
+            RunBy::Ours => "it is down or overloaded, has been removed, or cannot store the run history",
             _ => "it is not installed, not running, or has not adopted the CronJob",
         };
         bail!("this needs cronjob-controller, which does not respond ({why}). Nothing was changed. {alternative}")

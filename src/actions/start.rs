@@ -16,7 +16,7 @@ use crate::client::FieldOwners;
 use crate::model::Policy;
 use crate::plan::RunId;
 use crate::query::follow::is_transient;
-use crate::query::{Controller, CronJobRecord, CronJobSnapshot, Evidence};
+use crate::query::{CronJobRecord, CronJobSnapshot, Evidence, RunBy};
 
 /// The reasons of the events that say that the controller cannot create the Job of a request.
 const FAILURE_REASONS: [&str; 2] = ["FailedCreate", "RequestRejected"];
@@ -102,7 +102,7 @@ pub(crate) async fn await_slot(target: &mut Target<'_>) -> anyhow::Result<String
             return Ok(accept_start(target).await);
         }
         ensure!(
-            cronjob.controller != Controller::Other,
+            cronjob.controller != RunBy::Other,
             "cronjob-controller no longer runs it, so the request starts only after the next adoption. To withdraw it: {}",
             target.stop_command(&id)
         );

@@ -12,7 +12,7 @@ use super::request::RunParameters;
 use super::start::{self, Triggered};
 use super::target::Target;
 use crate::model::Policy;
-use crate::query::{Controller, CronJobRecord};
+use crate::query::{CronJobRecord, RunBy};
 
 /// How `trigger` starts the run of one CronJob.
 pub(crate) struct TriggerOptions {
@@ -32,8 +32,8 @@ pub(crate) async fn trigger(target: &mut Target<'_>, options: &TriggerOptions) -
     let is_direct = match cronjob.controller {
         _ if *direct => true,
         // A user who may create Jobs may lack the permission to patch the CronJob.
-        Controller::Other | Controller::Unknown => !target.ping().await.unwrap_or(false),
-        Controller::Ours => target.require_controller("--direct creates the Job without it").await.map(|()| false)?,
+        RunBy::Other | RunBy::Unknown => !target.ping().await.unwrap_or(false),
+        RunBy::Ours => target.require_controller("--direct creates the Job without it").await.map(|()| false)?,
     };
     if target.snapshot.jobs.is_some() && !direct {
         // The ping may have taken seconds, so the list of Jobs may be stale.
@@ -84,5 +84,5 @@ pub(super) fn blocker(Target { snapshot, as_of, .. }: &Target<'_>, keeps_jobs: b
     if keeps_jobs && snapshot.cronjob.spec.policy == Policy::Replace {
         return active.first().map(|job| (*job).into());
     }
-    snapshot.plan(*as_of).blocker(active.into_iter())?.job
+    snapshot.plan(*as_of).blocker(active.into_iter())?.job_name
 }

@@ -94,7 +94,7 @@ impl WireAnnouncement<'_> {
         let delay = delivery.and_then(|WireDelivery(after_s, _)| TimeDelta::try_seconds(*after_s));
         Some(Announcement {
             kind: NotificationKind::parse(kind)?,
-            run: RunKey { at, request, job: details.job },
+            run: RunKey { at, request, job_name: details.job },
             failures_in_a_row,
             time: at.checked_add_signed(delay.unwrap_or_default()).unwrap_or(at),
             to: delivery.and_then(|WireDelivery(_, to)| to.clone()),
@@ -116,7 +116,7 @@ impl WireDetails {
         let mut all: Vec<_> = unsent
             .iter()
             .map(|announcement| Self {
-                job: announcement.run.job.clone(),
+                job: announcement.run.job_name.clone(),
                 settled: announcement.settled.clone(),
                 is_follow_up: announcement.is_follow_up,
             })
@@ -147,7 +147,7 @@ impl WireCondition<'_> {
             ended: condition.ended.map(Time),
             at: Time(condition.run.at),
             request: condition.run.request.clone(),
-            job: condition.run.job.clone(),
+            job: condition.run.job_name.clone(),
             kinds: condition.kinds.iter().map(NotificationKind::as_str).collect(),
             needs: Some(condition.needs).filter(|needs| *needs > 0),
             notified: condition.notified.clone(),
@@ -162,7 +162,7 @@ impl WireCondition<'_> {
             since: self.since.0,
             ended: self.ended.map(|time| time.0),
             health: Health::parse(self.health).filter(|health| health.is_unhealthy())?,
-            run: RunKey { at: self.at.0, request: self.request, job: self.job },
+            run: RunKey { at: self.at.0, request: self.request, job_name: self.job },
             kinds: self.kinds.into_iter().filter_map(NotificationKind::parse).collect(),
             needs: self.needs.unwrap_or(0),
             notified: self.notified,

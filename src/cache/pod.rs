@@ -144,7 +144,9 @@ impl CachedPod {
         match self {
             Self::Whole { pod, .. } => (&pod.key, &pod.uid, &pod.resource_version, pod.owner()),
             Self::Counted(pod) => (&pod.key, &pod.uid, &pod.resource_version, Some(&pod.job)),
-            Self::PodAttempt(attempt) => (&attempt.pod, &attempt.uid, &attempt.resource_version, Some(&attempt.job)),
+            Self::PodAttempt(attempt) => {
+                (&attempt.pod, &attempt.uid, &attempt.resource_version, Some(&attempt.job_uid))
+            }
         }
     }
 }

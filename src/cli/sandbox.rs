@@ -34,7 +34,7 @@ use crate::notify::NotificationConfig;
 use crate::sandbox::runner::RunnerOptions;
 use crate::sandbox::server::kubeconfig;
 use crate::sandbox::{self, Sandbox};
-use crate::telemetry::{Health, Registry};
+use crate::telemetry::{Probes, Registry};
 
 /// The first line of every kubeconfig that the sandbox writes. Only a file that starts with it may be overwritten.
 const KUBECONFIG_HEADER: &str = "# Written by cronjob-controller sandbox.\n";
@@ -219,7 +219,7 @@ fn manager(
         clock,
         seed,
         registry: Registry::new(),
-        health: Health::default(),
+        health: Probes::default(),
         observer: Some(Arc::new(observer)),
         election: None,
     };

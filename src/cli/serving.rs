@@ -19,7 +19,7 @@ use tokio_util::task::TaskTracker;
 use super::values::{BindAddress, Contradiction, parse_duration};
 use crate::clock::Clock;
 use crate::telemetry::{
-    Access, Certificate, CertificateSource, Flag, Health, PortMetrics, Registry, Reviewer, Status, health_router,
+    Access, Certificate, CertificateSource, Flag, PortMetrics, Probes, Registry, Reviewer, Status, health_router,
     metrics_router, pages_router, serve,
 };
 
@@ -68,7 +68,7 @@ pub(super) struct ServingArgs {
 pub(super) struct EndpointState {
     pub(super) clock: Clock,
     pub(super) registry: Registry,
-    pub(super) health: Health,
+    pub(super) health: Probes,
     pub(super) status: Status,
     pub(super) flags: Vec<Flag>,
     /// Authenticates and authorizes the clients of the secure port, with TokenReviews and SubjectAccessReviews.

@@ -16,8 +16,8 @@ use super::{config, terminal};
 use crate::client::{DEFAULT_LEASE, LeaseState, read_lease};
 use crate::clock::Clock;
 use crate::model::ObjectKey;
-use crate::notify::{Notice, NoticeDelivery, Notifier, Topic};
-use crate::telemetry::{Health, health_router, serve};
+use crate::notify::{ControllerNotice, NoticeDelivery, Notifier, Topic};
+use crate::telemetry::{Probes, health_router, serve};
 use crate::watchdog::{self, Finding};
 
 #[derive(Debug, Subcommand)]
@@ -81,7 +81,7 @@ async fn serve_probes(address: BindAddress) -> anyhow::Result<()> {
     let listener = address.bind().await;
     let listener = listener.with_context(|| format!("cannot listen on {address} (--health-probe-bind-address)"))?;
     if let Some(listener) = listener {
-        TaskTracker::new().spawn(serve(listener, None, health_router(Health::default()), CancellationToken::new()));
+        TaskTracker::new().spawn(serve(listener, None, health_router(Probes::default()), CancellationToken::new()));
     }
     Ok(())
 }
@@ -97,7 +97,8 @@ async fn report(finding: Finding, key: &ObjectKey, notifier: &Notifier, clock: &
     };
 
     let description = watchdog::describe_outage(key, lease.as_ref());
-    let notice = Notice { topic: Topic::ControllerDown, description, time: clock.wall(), is_all_clear: false };
+    let notice =
+        ControllerNotice { topic: Topic::ControllerDown, description, time: clock.wall(), is_all_clear: false };
     terminal::line(&notice.description)?;
     let deliveries = notifier.send_notice(&notice).await;
     for NoticeDelivery { receiver, error } in &deliveries {

@@ -26,7 +26,7 @@ pub(crate) use lease::{
 pub(crate) use marks::Marks;
 pub(crate) use ownership::{ConflictingOwner, FieldOwners, FieldPath, is_readopted};
 pub(crate) use progress::{Progress, ProgressView, Step, StepCount};
-pub(crate) use record::{Controller, CronJobRecord};
+pub(crate) use record::{CronJobRecord, RunBy};
 pub(crate) use requests::{Client, DryRun, JSON_PATCH, MERGE_PATCH, RequestIdentity, collection};
 pub(crate) use scope::{CommandScope, Selection};
 pub(crate) use second_controller::{Suspect, is_created_by_built_in};

@@ -24,7 +24,7 @@ const LAST_WRITES: TimeDelta = TimeDelta::minutes(1);
 pub(crate) struct CronJobRecord {
     pub(crate) flavor: Flavor,
     object: CronJobObject,
-    pub(crate) controller: Controller,
+    pub(crate) controller: RunBy,
     /// The field manager that owns `spec.suspend`, if it is true.
     pub(crate) suspended_by: Option<String>,
     /// When that manager last wrote, which is no earlier than the suspension.
@@ -43,14 +43,14 @@ pub(crate) struct CronJobRecord {
 /// Which controller starts the runs, as far as that can be inferred from the CronJob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Controller {
+pub(crate) enum RunBy {
     #[serde(rename = "cronjob-controller")]
     Ours,
     Other,
     Unknown,
 }
 
-impl From<Role> for Controller {
+impl From<Role> for RunBy {
     fn from(role: Role) -> Self {
         match role {
             Role::Runs => Self::Ours,
@@ -114,7 +114,7 @@ impl CronJobRecord {
     }
 
     /// A record without any information from `managedFields`, for a CronJob whose controller is already known.
-    pub(crate) fn of(flavor: Flavor, object: CronJobObject, controller: Controller) -> Self {
+    pub(crate) fn of(flavor: Flavor, object: CronJobObject, controller: RunBy) -> Self {
         Self {
             flavor,
             object,
@@ -150,7 +150,7 @@ impl CronJobRecord {
     /// notes a lapse comes from an installation that only observes.
     pub(crate) fn is_unattended_since(&self, since: WallTime) -> bool {
         let has_later_write = self.written_by_us.is_some_and(|at| at > since + LAST_WRITES);
-        self.controller == Controller::Ours && (!has_later_write || self.history.get().scheduling.lapsed.is_some())
+        self.controller == RunBy::Ours && (!has_later_write || self.history.get().scheduling.lapsed.is_some())
     }
 
     /// Whether our controller has run this CronJob since `time` although it is not adopted, as it does with
@@ -166,7 +166,7 @@ impl CronJobRecord {
 }
 
 /// Infers which controller starts the runs, mainly from the field manager that owns `status.lastScheduleTime`.
-fn controller(cronjob: &CronJobObject, managers: &[Manager<'_>]) -> Controller {
+fn controller(cronjob: &CronJobObject, managers: &[Manager<'_>]) -> RunBy {
     let we_wrote_since =
         |other: &Manager<'_>| managers.iter().any(|entry| entry.manager == FIELD_MANAGER && entry.time >= other.time);
     // A command does not know the controller's flags. An adopted CronJob, or a history that was written with
@@ -175,10 +175,10 @@ fn controller(cronjob: &CronJobObject, managers: &[Manager<'_>]) -> Controller {
         return cronjob.role(CronJobSelector::MANAGED).into();
     }
     match managers.iter().find(|entry| entry.fields_v1.get().contains("\"f:lastScheduleTime\"")) {
-        Some(scheduler) if we_wrote_since(scheduler) => Controller::Ours,
-        Some(_) => Controller::Other,
-        None if matches!(cronjob.history, StoredHistory::Valid(_) | StoredHistory::Newer) => Controller::Ours,
-        None => Controller::Unknown,
+        Some(scheduler) if we_wrote_since(scheduler) => RunBy::Ours,
+        Some(_) => RunBy::Other,
+        None if matches!(cronjob.history, StoredHistory::Valid(_) | StoredHistory::Newer) => RunBy::Ours,
+        None => RunBy::Unknown,
     }
 }
 

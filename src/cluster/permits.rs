@@ -5,7 +5,7 @@
 //!
 //! 1. Each row of `table` has its own permits. A request takes an earned one, else a shared one, else a reserved one.
 //! 2. A flow has one waiting *list* for each [`RequestGroup`]. The lists of a group take turns, in the order of their
-//!    [`Position`], and [`Pool::next`] chooses between the groups.
+//!    [`Position`], and [`PermitPool::next`] chooses between the groups.
 //! 3. The reserve is for flows that have nothing in flight and are not slow. The smallest namespace goes first.
 //! 4. Each good response earns its flow one more permit for a short time.
 //!
@@ -42,7 +42,7 @@ pub(super) struct Permits {
 #[derive(Default)]
 struct State {
     namespaces: BTreeMap<Arc<str>, Flows>,
-    pools: BTreeMap<(Row, Source), Pool>,
+    pools: BTreeMap<(Row, Source), PermitPool>,
     /// Numbers the arrivals and the grants.
     sequence: u64,
     next_sweep: Option<Instant>,
@@ -53,7 +53,7 @@ type Flows = BTreeMap<RequestKind, Flow>;
 
 /// The permits of one row and source.
 #[derive(Default)]
-struct Pool {
+struct PermitPool {
     in_use: ByGroup<usize>,
     /// The lists that may take one. An earned permit may have expired since.
     waiting: ByGroup<BTreeMap<Position, ListKey>>,
@@ -198,7 +198,7 @@ fn for_each_position(flows: &Flows, mut visit: impl FnMut(RequestKind, RequestGr
     }
 }
 
-impl Pool {
+impl PermitPool {
     /// Chooses between the first lists of the two groups.
     fn next(&self, source: Source) -> Option<&ListKey> {
         let firsts = self.waiting.values().filter_map(BTreeMap::first_key_value);

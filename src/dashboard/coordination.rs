@@ -55,7 +55,7 @@ pub(super) struct Level {
     pub(super) is_own: bool,
 }
 
-pub(super) struct Pool {
+pub(super) struct PoolView {
     pub(super) name: Arc<str>,
     pub(super) limit: u32,
     pub(super) members: usize,
@@ -71,7 +71,7 @@ pub(super) struct Pool {
 pub(super) struct Coordination {
     /// The dependency graph, from the farthest upstreams to the farthest dependents. It is empty if there are neither.
     pub(super) levels: Vec<Level>,
-    pub(super) pool: Option<Pool>,
+    pub(super) pool: Option<PoolView>,
 }
 
 impl Coordination {
@@ -115,11 +115,11 @@ impl Coordination {
             let (pool, own_name) = (neighbours.pool(&key)?, &snapshot.cronjob.key.name);
             let holders = pool.holders.iter().take(MAX_WIDTH).map(|holder| {
                 let tone = if holder.stuck.is_some() { "warn" } else { "busy" };
-                (holder.job.clone(), path(holder.flavor, &holder.cronjob), tone)
+                (holder.job_name.clone(), path(holder.flavor, &holder.cronjob), tone)
             });
             let queue =
                 (1..).zip(&pool.queue).filter(|(position, (_, name, _))| *position <= MAX_WIDTH || name == own_name);
-            Some(Pool {
+            Some(PoolView {
                 limit: pool.limit,
                 members: pool.members.len(),
                 held: pool.holders.len(),

@@ -20,7 +20,7 @@ use super::job::JobPanel;
 use super::trend::{Durations, Figure, caption, figures, series};
 use crate::client::Invocation;
 use crate::model::{ObjectKey, WallTime};
-use crate::query::{Controller, CronJobSnapshot, CronJobSummary, Explanation, Run, text};
+use crate::query::{CronJobSnapshot, CronJobSummary, Explanation, Run, RunBy, text};
 
 const NEXT_RUNS: usize = 5;
 const MAX_RUNS: usize = 200;
@@ -96,7 +96,7 @@ pub(super) async fn page(
     let evidence = evidence.unwrap_or_default();
     let (runs, invocation) = (snapshot.runs(as_of, &evidence), &app.options.client.invocation);
     let selected_job = selection.job.as_deref();
-    let selected_run = selected_job.and_then(|name| runs.iter().find(|run| run.job.as_deref() == Some(name)));
+    let selected_run = selected_job.and_then(|name| runs.iter().find(|run| run.job_name.as_deref() == Some(name)));
     let unknown_job = selected_job.filter(|_| selected_run.is_none());
     let at = selected_run.map(|run| run.scheduled_time).or(selection.at);
     // The link to a scheduled run has only its time, which later backfills share.
@@ -107,7 +107,7 @@ pub(super) async fn page(
     };
     let mut explanation = explanation.with_invocation(invocation);
     if let Some(run) =
-        selected_run.filter(|run| explanation.run.as_ref().is_none_or(|explained| explained.job != run.job))
+        selected_run.filter(|run| explanation.run.as_ref().is_none_or(|explained| explained.job_name != run.job_name))
     {
         // `explain` chose another run with the same scheduled time, so its advice does not apply to the selected one.
         (explanation.run, explanation.advice) = (Some(run.clone()), Vec::new());
@@ -124,7 +124,7 @@ pub(super) async fn page(
         Err(error) => explanation.notes.push(error.clone()),
     }
     let (run, past) = (explanation.run.as_ref(), explanation.cron_job.last_30_days.as_ref());
-    let job = run.and_then(|run| snapshot.job(run.job.as_ref().or(run.blocked_by.as_ref())?));
+    let job = run.and_then(|run| snapshot.job(run.job_name.as_ref().or(run.blocked_by.as_ref())?));
     let read = job.map(|job| app.evidence.of_job(app, &snapshot, job));
     let job_evidence = OptionFuture::from(read.as_ref().map(|read| read.latest())).await.flatten();
     let series = series(&snapshot, &runs);
@@ -142,7 +142,7 @@ pub(super) async fn page(
         coordination: Coordination::new(&snapshot, &neighbours, as_of),
         durations: Durations::new(&series),
         job: job.zip(job_evidence.as_deref()).map(|(job, evidence)| JobPanel::new(job, evidence, as_of.now)),
-        is_job_deleted: job.is_none() && snapshot.jobs.is_some() && run.is_some_and(|run| run.job.is_some()),
+        is_job_deleted: job.is_none() && snapshot.jobs.is_some() && run.is_some_and(|run| run.job_name.is_some()),
         summary: &explanation.cron_job,
         explanation: &explanation,
         at,
@@ -161,7 +161,7 @@ fn facts(snapshot: &CronJobSnapshot, summary: &CronJobSummary) -> Vec<(&'static 
     let spec = &snapshot.cronjob.spec;
     let controller = match summary.controller {
         _ if summary.observed => "another controller, observed".to_owned(),
-        Controller::Other => "another controller".to_owned(),
+        RunBy::Other => "another controller".to_owned(),
         controller => controller.to_string(),
     };
     let mut facts = vec![
@@ -192,7 +192,7 @@ impl Detail<'_> {
     fn is_shown(&self, run: &Run) -> bool {
         let shown = self.explanation.run.as_ref();
         shown.is_some_and(|shown| {
-            shown.job == run.job && (run.scheduled_time..=run.last_time()).contains(&shown.scheduled_time)
+            shown.job_name == run.job_name && (run.scheduled_time..=run.last_time()).contains(&shown.scheduled_time)
         })
     }
 
@@ -203,7 +203,7 @@ impl Detail<'_> {
 
     /// Whether the explained run has no Job, so that the Job's panel shows the Job that blocks it.
     fn shows_blocker(&self) -> bool {
-        self.explanation.run.as_ref().is_some_and(|run| run.job.is_none())
+        self.explanation.run.as_ref().is_some_and(|run| run.job_name.is_none())
     }
 
     /// The command that prints the logs of `job`.

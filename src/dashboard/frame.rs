@@ -24,7 +24,7 @@ pub(super) struct Frame {
     pub(super) scope: String,
     pub(super) times: Times,
     pub(super) status: CacheStatus,
-    pub(super) notices: Vec<Notice>,
+    pub(super) notices: Vec<Banner>,
     /// The URL of the link "All CronJobs".
     pub(super) home: String,
 }
@@ -44,7 +44,7 @@ pub(super) enum CacheStatus {
 }
 
 /// A warning at the top of the page.
-pub(super) struct Notice {
+pub(super) struct Banner {
     pub(super) title: String,
     pub(super) text: String,
     /// The error message from the API server or from the connection.
@@ -156,12 +156,12 @@ fn describe_scope(options: &DashboardOptions) -> String {
     parts.join(" · ")
 }
 
-fn no_leader_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice> {
+fn no_leader_notice(views: &[PartitionView<'_>], times: Times) -> Option<Banner> {
     if views.iter().any(PartitionView::lacks_installation) {
-        return Some(Notice { title: "No leader.".to_owned(), text: format!("{NO_LEASE}."), error: None });
+        return Some(Banner { title: "No leader.".to_owned(), text: format!("{NO_LEASE}."), error: None });
     }
     let since = views.iter().find_map(PartitionView::no_leader_since)?;
-    Some(Notice {
+    Some(Banner {
         title: format!("No leader since {}.", times.absolute(&since)),
         text: "cronjob-controller is down or only observes. Its CronJobs start no runs, and its Jobs may look active \
                after their Pods have ended."
@@ -170,7 +170,7 @@ fn no_leader_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice>
     })
 }
 
-fn stale_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice> {
+fn stale_notice(views: &[PartitionView<'_>], times: Times) -> Option<Banner> {
     let states = views
         .iter()
         .filter(|view| view.cronjobs.is_readable())
@@ -178,14 +178,14 @@ fn stale_notice(views: &[PartitionView<'_>], times: Times) -> Option<Notice> {
     let (since, error) = states
         .filter_map(|state| if let FeedState::Stale { since, error } = state { Some((since, error)) } else { None })
         .min()?;
-    Some(Notice {
+    Some(Banner {
         title: "Disconnected from the API server.".to_owned(),
         text: format!("Stale since {}; health is shown as of then. Reconnecting.", times.absolute(since)),
         error: error.clone(),
     })
 }
 
-fn unreadable_notices(views: &[PartitionView<'_>]) -> impl Iterator<Item = Notice> {
+fn unreadable_notices(views: &[PartitionView<'_>]) -> impl Iterator<Item = Banner> {
     views.iter().filter_map(|view| {
         let (resource, state, effect) = if view.cronjobs.is_readable() {
             ("jobs", &view.jobs, "Results of runs may be unknown.")
@@ -200,7 +200,7 @@ fn unreadable_notices(views: &[PartitionView<'_>]) -> impl Iterator<Item = Notic
             _ => return None,
         };
         let namespaces = describe_namespaces(view.namespace().map(|name| vec![name]));
-        Some(Notice {
+        Some(Banner {
             title: format!("Cannot read {resource}.{} in {namespaces}.", view.group()),
             text: format!("{effect} {advice}"),
             error: Some(error.clone()),
@@ -208,12 +208,12 @@ fn unreadable_notices(views: &[PartitionView<'_>]) -> impl Iterator<Item = Notic
     })
 }
 
-fn undecodable_notice(views: &[PartitionView<'_>]) -> Option<Notice> {
+fn undecodable_notice(views: &[PartitionView<'_>]) -> Option<Banner> {
     let mut names: Vec<_> = views.iter().flat_map(PartitionView::undecodable).collect();
     if names.len() > MAX_NAMED_OBJECTS {
         let more = names.drain(MAX_NAMED_OBJECTS..).count();
         names.push(format!("and {} more", grouped(more)));
     }
     let title = "Objects that cannot be decoded are not shown:".to_owned();
-    (!names.is_empty()).then(|| Notice { title, text: names.join(", "), error: None })
+    (!names.is_empty()).then(|| Banner { title, text: names.join(", "), error: None })
 }

@@ -15,7 +15,7 @@ use super::chart::{Chart, MINUTES};
 use super::coordination::namespace_snapshot;
 use super::days::DayChart;
 use super::filter::{Column, Filter, HealthFilter, Sort};
-use super::frame::{Frame, Notice};
+use super::frame::{Banner, Frame};
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
@@ -95,13 +95,13 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
     if !frame.status.is_stale() {
         let title = "Causes may be missing.";
         for failure in &evidence.failures {
-            frame.notices.push(Notice { title: title.to_owned(), text: failure.clone(), error: None });
+            frame.notices.push(Banner { title: title.to_owned(), text: failure.clone(), error: None });
         }
         frame.notices.extend(age_notice(app.evidence.overview_interval()));
     }
     let patterns = app.cache.patterns().clone();
     if has_token && let Some(text) = patterns.warning.filter(|_| all.iter().any(|row| row.summary.problem.is_some())) {
-        frame.notices.push(Notice { title: "Masking:".to_owned(), text, error: None });
+        frame.notices.push(Banner { title: "Masking:".to_owned(), text, error: None });
     }
     if has_token && let Some(mask) = patterns.mask {
         let problems = all.iter_mut().filter_map(|row| row.summary.problem.as_mut()).collect();
@@ -162,12 +162,12 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
 }
 
 /// Says how old the causes can be, if Pods and events are read less than once a minute.
-fn age_notice(interval: Duration) -> Option<Notice> {
+fn age_notice(interval: Duration) -> Option<Banner> {
     if interval <= Duration::from_secs(60) {
         return None;
     }
     let age = text::duration(interval.as_secs().try_into().unwrap_or(i64::MAX));
-    Some(Notice {
+    Some(Banner {
         title: format!("Pods and events are read every {age},"),
         text: "because many runs need them. A CronJob's own page is more recent. Use -n to choose fewer namespaces."
             .to_owned(),

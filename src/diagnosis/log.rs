@@ -20,7 +20,7 @@ pub(crate) enum Instance {
 /// One failure of a container whose log may give more information than its Pod's status.
 #[derive(Clone, Debug)]
 pub(crate) struct FailedContainer {
-    pub(crate) job: Arc<str>,
+    pub(crate) job_name: Arc<str>,
     pub(crate) pod: ObjectKey,
     pod_uid: Uid,
     pub(crate) name: Box<str>,
@@ -50,7 +50,7 @@ impl JobFindings {
             return None;
         }
         Some(FailedContainer {
-            job: job.key.name.clone(),
+            job_name: job.key.name.clone(),
             pod: pod.pod.clone(),
             pod_uid: pod.uid.clone(),
             name: failure.container.clone()?,
@@ -89,7 +89,7 @@ impl FailedContainer {
 
     /// Whether both are attempts of one Job in which the same container failed with the same exit code.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        (&self.job, &self.name, self.exit_code) == (&other.job, &other.name, other.exit_code)
+        (&self.job_name, &self.name, self.exit_code) == (&other.job_name, &other.name, other.exit_code)
     }
 }
 
@@ -100,7 +100,7 @@ impl LogEnd {
         let names_container = has_log(cause)
             && cause.container.as_ref() == Some(&container.name)
             && cause.exit_code == container.exit_code;
-        let is_its_failure = *container.job == *job && (names_container || is_failure_beside_sidecar(cause));
+        let is_its_failure = *container.job_name == *job && (names_container || is_failure_beside_sidecar(cause));
         if !is_its_failure {
             return;
         }

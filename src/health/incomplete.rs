@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::results::describe;
-use super::{Facts, HealthReason, Run, RunOutcome, Stop};
+use super::{Facts, HealthReason, Run, RunOutcome, RunsStopped};
 use crate::model::{Health, IncidentCondition, Loss, NotificationKind, RunKey};
 use crate::plan::RunId;
 
@@ -30,7 +30,7 @@ impl Facts<'_> {
     }
 
     /// `None` if no time is outstanding. Only this controller can repair them, so they count only while it is in charge.
-    pub(super) fn incompleteness(&self, stop: &Stop) -> Option<Incompleteness> {
+    pub(super) fn incompleteness(&self, stop: &RunsStopped) -> Option<Incompleteness> {
         let last_loss = self.outstanding.last_loss().filter(|_| self.is_ours)?;
         let (mut reason, was_missed) = match self.run_with_outstanding_time(last_loss) {
             Some(run) => {

@@ -6,7 +6,7 @@
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::{Facts, HealthReason, RunOutcome, Stop, Timer, text};
+use super::{Facts, HealthReason, RunOutcome, RunsStopped, Timer, text};
 use crate::model::{Health, Reason, RunKey, SuccessClock, Suspension, WallTime, earlier_of, later_of};
 use crate::plan::Budget;
 
@@ -27,7 +27,7 @@ fn suspended_after(time: WallTime, suspension: Option<Suspension>, end: Option<W
 }
 
 /// For how long the CronJob was suspended between the time `owed` and the start of its latest suspension.
-fn suspended_earlier(owed: WallTime, stored: &SuccessClock, stop: &Stop) -> TimeDelta {
+fn suspended_earlier(owed: WallTime, stored: &SuccessClock, stop: &RunsStopped) -> TimeDelta {
     let Some(latest) = stop.suspension else { return TimeDelta::zero() };
     let total = TimeDelta::seconds(stored.paused_s.into()) + suspended_after(owed, stop.previous, stop.resumed);
     // A success moves `owed` forward, and the suspensions before the new value do not count.
@@ -36,7 +36,7 @@ fn suspended_earlier(owed: WallTime, stored: &SuccessClock, stop: &Stop) -> Time
 
 impl Facts<'_> {
     /// Returns `None` if the CronJob does not have the annotation `succeed-within`.
-    pub(super) fn success_clock(&self, stop: &Stop) -> Option<ClockReading> {
+    pub(super) fn success_clock(&self, stop: &RunsStopped) -> Option<ClockReading> {
         let within = self.cronjob.policy().succeed_within?;
         let history = self.history();
         let stored = match history.reports.success_clock.as_deref() {
@@ -113,7 +113,7 @@ impl Facts<'_> {
         &self,
         clock: Option<&ClockReading>,
         problem: Option<&HealthReason>,
-        stop: &Stop,
+        stop: &RunsStopped,
         timer: &mut Timer,
     ) -> Option<HealthReason> {
         let (owed, deadline) = clock?.deadline?;
@@ -151,7 +151,7 @@ impl Facts<'_> {
     fn still_running(&self, owed: WallTime) -> Option<HealthReason> {
         let run = self.active.iter().find(|active| active.run.scheduled_time >= owed)?.run;
         let age = text::duration((self.now - run.scheduled_time).num_seconds());
-        let mut message = format!("Job {} is still running after {age}", run.job.as_deref().unwrap_or_default());
+        let mut message = format!("Job {} is still running after {age}", run.job_name.as_deref().unwrap_or_default());
         if let Some(usual) = self.longest_success() {
             message += &format!("; recent runs took {}", text::duration(usual.num_seconds()));
         }
@@ -162,7 +162,7 @@ impl Facts<'_> {
     }
 
     /// The time by which the next success is expected. There is none while the CronJob is suspended or paused.
-    pub(super) fn success_expected(&self, clock: Option<&ClockReading>, stop: &Stop) -> Option<WallTime> {
+    pub(super) fn success_expected(&self, clock: Option<&ClockReading>, stop: &RunsStopped) -> Option<WallTime> {
         if stop.is_in_effect() {
             return None;
         }

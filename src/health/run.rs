@@ -51,7 +51,8 @@ pub(crate) struct Run {
     pub(crate) reason: Option<String>,
     /// The reason as a sentence.
     pub(crate) message: Option<String>,
-    pub(crate) job: Option<Arc<str>>,
+    #[serde(rename = "job")]
+    pub(crate) job_name: Option<Arc<str>>,
     /// The Job that keeps or kept the run from starting.
     pub(crate) blocked_by: Option<Arc<str>>,
     /// The upstream CronJob (annotation `after`) that the run waits or waited for, then the one that this upstream
@@ -106,7 +107,7 @@ impl Run {
             outcome,
             reason: None,
             message: None,
-            job: None,
+            job_name: None,
             blocked_by: None,
             waits_for: Vec::new(),
             root_cause: None,
@@ -144,8 +145,8 @@ impl Run {
 
     /// The key of the run. A range has the key of its last run.
     pub(crate) fn key(&self) -> RunKey {
-        let job = if self.request.is_some() { self.job.clone() } else { None };
-        RunKey { at: self.last_time(), request: self.request.clone(), job }
+        let job = if self.request.is_some() { self.job_name.clone() } else { None };
+        RunKey { at: self.last_time(), request: self.request.clone(), job_name: job }
     }
 
     /// Whether this is the run with this `key`, or a range that contains it.
@@ -221,7 +222,7 @@ impl Run {
 
     /// Why it has no Job, if it has none.
     pub(crate) fn skip_reason(&self) -> Option<Reason> {
-        if self.job.is_some() {
+        if self.job_name.is_some() {
             return None;
         }
         Reason::parse(self.reason.as_deref()?)

@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 
-use super::{Facts, GRACE, HealthReason, Run, RunOutcome, Stop, Timer, text};
+use super::{Facts, GRACE, HealthReason, Run, RunOutcome, RunsStopped, Timer, text};
 use crate::model::{Health, Lapse, LapseReport, MANAGED_LABEL, RunKey, WallTime, earlier_of, later_of};
 use crate::plan::Budget;
 
@@ -86,12 +86,12 @@ impl Facts<'_> {
 
     /// Describes a due run that has not started. It is `Waiting` at first, and `Blocked` or `Overdue` once no run has
     /// started for [`GRACE`].
-    pub(super) fn delay(&self, stop: &Stop, timer: &mut Timer) -> Option<HealthReason> {
+    pub(super) fn delay(&self, stop: &RunsStopped, timer: &mut Timer) -> Option<HealthReason> {
         if stop.is_in_effect() {
             return None;
         }
         let newest = self.unrecorded.or(self.scheduled().next())?;
-        if newest.job.is_some() || newest.is_skipped_by_user() {
+        if newest.job_name.is_some() || newest.is_skipped_by_user() {
             return None;
         }
         let mut message = newest.message.clone()?;
@@ -111,7 +111,7 @@ impl Facts<'_> {
             return is_shown.then(|| HealthReason::about(Health::Waiting, message, newest));
         }
 
-        let blocker = self.active.iter().map(|active| active.run).find(|run| run.job == newest.blocked_by);
+        let blocker = self.active.iter().map(|active| active.run).find(|run| run.job_name == newest.blocked_by);
         let is_waiting = newest.outcome == RunOutcome::Waiting;
         if newest.skip_reason().is_some() && (is_waiting || blocker.is_some()) {
             if let Some(blocker) = blocker
@@ -138,7 +138,7 @@ impl Facts<'_> {
 
     /// A sentence about the active `run` that keeps later ones from starting.
     fn state_of_blocker(&self, run: &Run) -> Option<String> {
-        if self.only_overruns(run.job.as_deref()?) {
+        if self.only_overruns(run.job_name.as_deref()?) {
             return Some("That Job is running, and overruns the interval of the schedule".to_owned());
         }
         if let Some(cause) = &run.cause {
@@ -158,7 +158,7 @@ impl Facts<'_> {
     pub(super) fn first_unstarted(&self, resumed: Option<WallTime>) -> Option<Unstarted> {
         let pending_runs = self.pending_runs.ok()?;
         let last_handled =
-            self.scheduled().find(|run| run.job.is_some() || run.is_skipped_by_user()).map(Run::last_time);
+            self.scheduled().find(|run| run.job_name.is_some() || run.is_skipped_by_user()).map(Run::last_time);
         let after = last_handled.max(self.dropped_by_edit()).max(self.succeeded).or(self.cronjob.creation_time)?;
         // `pending_runs` leaves out the last recorded time, so the recorded runs are searched too.
         let recorded = self.scheduled().map(|run| run.scheduled_time).rfind(|at| *at > after);

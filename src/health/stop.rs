@@ -10,7 +10,7 @@ use super::{Facts, HealthReason, Run, Timer, text};
 use crate::model::{Health, Reason, Suspension, WallTime};
 
 /// The current or the most recent stop of a CronJob's scheduled runs.
-pub(super) struct Stop {
+pub(super) struct RunsStopped {
     /// `Suspended` or `Paused`, or `None` if the runs are not stopped now.
     pub(super) reason: Option<HealthReason>,
     /// The period of the current or the most recent stop.
@@ -23,7 +23,7 @@ pub(super) struct Stop {
     acknowledged_through: Option<WallTime>,
 }
 
-impl Stop {
+impl RunsStopped {
     pub(super) fn is_in_effect(&self) -> bool {
         self.reason.is_some()
     }
@@ -43,7 +43,7 @@ impl Stop {
 }
 
 impl Facts<'_> {
-    pub(super) fn stop(&self, timer: &mut Timer) -> Stop {
+    pub(super) fn stop(&self, timer: &mut Timer) -> RunsStopped {
         // This sets the timer for the end of a pause even if the CronJob is also suspended.
         let pause = self.pause(timer);
         match self.suspension().or(pause) {
@@ -52,13 +52,13 @@ impl Facts<'_> {
         }
     }
 
-    fn current_stop(&self, reason: HealthReason) -> Stop {
+    fn current_stop(&self, reason: HealthReason) -> RunsStopped {
         let (since, previous) = match self.history().reports.suspension {
             Some(Suspension { since, until: None }) => (since.min(self.now), None),
             ended => (self.suspended_at.unwrap_or(self.now).min(self.now), ended),
         };
         let since = since.trunc_subsecs(0);
-        Stop {
+        RunsStopped {
             reason: Some(reason),
             suspension: Some(Suspension { since, until: None }),
             previous,
@@ -67,9 +67,9 @@ impl Facts<'_> {
         }
     }
 
-    fn past_stop(&self) -> Stop {
+    fn past_stop(&self) -> RunsStopped {
         let mut stop =
-            Stop { reason: None, suspension: None, previous: None, resumed: None, acknowledged_through: None };
+            RunsStopped { reason: None, suspension: None, previous: None, resumed: None, acknowledged_through: None };
         let Some(Suspension { since, until }) = self.history().reports.suspension else { return stop };
         stop.suspension = Some(Suspension { since, until: until.or(Some(self.now.trunc_subsecs(0))) });
         // The history may not have the end yet. The first Job after the suspension then stands for it.
@@ -79,7 +79,7 @@ impl Facts<'_> {
     }
 
     fn first_start_after(&self, time: WallTime) -> Option<WallTime> {
-        let started = self.scheduled().filter(|run| run.job.is_some());
+        let started = self.scheduled().filter(|run| run.job_name.is_some());
         started.map(Run::created).filter(|created| *created > time).min()
     }
 

@@ -35,7 +35,8 @@ impl Case {
     /// Adds a run that takes five minutes.
     fn run(mut self, time: &str, outcome: RunOutcome) -> Self {
         let (job, duration_seconds) = (Some(format!("c-{time}").into()), Some(300));
-        self.runs.insert(0, (Run { job, duration_seconds, ..Run::new(at(time), outcome, RunSource::Job) }, None));
+        self.runs
+            .insert(0, (Run { job_name: job, duration_seconds, ..Run::new(at(time), outcome, RunSource::Job) }, None));
         self
     }
 

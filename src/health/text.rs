@@ -68,11 +68,11 @@ pub(crate) fn cause(cause: &SkipCause, is_current: bool) -> String {
         let state = if is_current { "is down or only observes" } else { "was down" };
         return format!("cronjob-controller {state}, with no leader since {}", time(since, Zone::UTC));
     }
-    let job = cause.job.as_ref().map_or_else(|| "Another Job".to_owned(), |name| format!("Job {name}"));
+    let job = cause.job_name.as_ref().map_or_else(|| "Another Job".to_owned(), |name| format!("Job {name}"));
     let upstream = cause.upstream().map_or("", |name| name);
     match cause.reason {
         Reason::Forbid => format!("{job} {is} still active, and concurrencyPolicy {is} Forbid"),
-        Reason::Pool if cause.job.is_none() => format!("The run {is} waiting for a slot in its pool"),
+        Reason::Pool if cause.job_name.is_none() => format!("The run {is} waiting for a slot in its pool"),
         Reason::Pool => format!("The run {is} waiting for a slot in its pool, where {job} held one"),
         Reason::Dependency => format!("The run {is} waiting for CronJob {upstream} to succeed"),
         Reason::UpstreamSkipped => format!("A policy or a clock change skipped the run of its upstream {upstream}"),

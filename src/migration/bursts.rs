@@ -8,7 +8,7 @@ use super::jobs::JobEntry;
 use super::{CommandReporter, CronJobRecord};
 use crate::api::rfc3339;
 use crate::model::{Uid, WallTime, seconds_between};
-use crate::query::{Controller, text};
+use crate::query::{RunBy, text};
 
 /// Fewer runs at one time are no burst.
 const FEWEST_RUNS: usize = 50;
@@ -43,7 +43,7 @@ pub(super) fn check_bursts(cronjobs: &[CronJobRecord], jobs: &[JobEntry], now: W
 /// For each scheduled time, the seconds until each CronJob of another controller had its Job.
 fn delays<'a>(cronjobs: &'a [CronJobRecord], jobs: &'a [JobEntry]) -> BTreeMap<WallTime, BTreeMap<&'a Uid, u32>> {
     let mut by_time: BTreeMap<WallTime, BTreeMap<&Uid, u32>> = BTreeMap::new();
-    let others = cronjobs.iter().filter(|cronjob| cronjob.controller != Controller::Ours);
+    let others = cronjobs.iter().filter(|cronjob| cronjob.controller != RunBy::Ours);
     let others: BTreeMap<&Uid, &CronJobRecord> = others.map(|cronjob| (&cronjob.uid, cronjob)).collect();
     for (uid, cronjob) in &others {
         let history = cronjob.history.get();

@@ -21,7 +21,7 @@ use super::second_controller::check_second_controller;
 use super::watchdog::check_watchdog;
 use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection, Workload};
 use crate::api::rfc3339;
-use crate::client::{Controller, Leader, read_calendars};
+use crate::client::{Leader, RunBy, read_calendars};
 use crate::controllers::managed_by;
 use crate::model::{Adoption, Lapse, OBSERVED_LABEL, RUN_FINALIZER, StoredHistory, WallTime};
 use crate::plan::CronJobObject;
@@ -179,7 +179,7 @@ fn check_chains(scope: &CommandScope, cronjobs: &[CronJobRecord], report: &dyn C
         }
         for upstream in dependent.after().iter().filter_map(|name| dependent.upstream(&*all_cronjobs, name)) {
             let upstream = upstream.cronjob;
-            if upstream.controller != Controller::Ours && upstream.is_left_to_owner() {
+            if upstream.controller != RunBy::Ours && upstream.is_left_to_owner() {
                 report.warning(format!(
                     "{entry} waits for {upstream}, which has an owner and so gets no run history. A success counts \
                      only while its Job exists. If the owner tolerates the annotation, add the label \

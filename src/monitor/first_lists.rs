@@ -57,12 +57,12 @@ fn is_new_loss_without_cause(history: &History, incomplete: &Incompleteness) -> 
 
 /// A problem that the incident already has does not count. Its first alert is out, and the repeats must go on.
 fn is_new_and_unexplained(history: &History, reason: &HealthReason) -> bool {
-    let Some(run) = &reason.job else { return false };
+    let Some(run) = &reason.culprit else { return false };
     if reason.is_over || reason.is_acknowledged {
         return false;
     }
     match reason.health {
-        Health::Blocked => run.job.as_ref().is_some_and(|job| history.stuck(job).is_none()),
+        Health::Blocked => run.job_name.as_ref().is_some_and(|job| history.stuck(job).is_none()),
         Health::Failing => {
             let problem = history.incident().problem.as_ref();
             let is_known = problem.is_some_and(|problem| problem.ended.is_none() && problem.run.at >= reason.run.at);

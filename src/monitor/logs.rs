@@ -157,7 +157,7 @@ impl Logs {
             is_new: false,
         };
         let read = log.advance(now);
-        self.logs.retain(|log| log.container.job != container.job);
+        self.logs.retain(|log| log.container.job_name != container.job_name);
         self.logs.push(log);
         read
     }

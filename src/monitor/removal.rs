@@ -31,7 +31,7 @@ fn is_failed_attempt(cause: &Diagnosis) -> bool {
 fn as_stuck(history: &History, run: &FinishedRun, job: &Job) -> Option<FinishedRun> {
     let stuck = history.incident().stuck.as_ref()?;
     let removal = Removal::Stuck;
-    if stuck.job.as_ref() == Some(&job.key.name) {
+    if stuck.job_name.as_ref() == Some(&job.key.name) {
         return Some(FinishedRun { removal, cause: stuck.cause.clone().or(run.cause.clone()), ..run.clone() });
     }
     let (announced, own) = (stuck.cause.as_ref()?, run.cause.as_ref()?);

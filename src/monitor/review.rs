@@ -13,7 +13,7 @@ use crate::model::{
 };
 use crate::plan::PendingRuns;
 use crate::query::{
-    Analysis, AsOf, Controller, CronJobSnapshot, Evidence, LONGEST_GAP, Run, RunOutcome, RunSource, recorded,
+    Analysis, AsOf, CronJobSnapshot, Evidence, LONGEST_GAP, Run, RunBy, RunOutcome, RunSource, recorded,
 };
 
 /// How long to wait for the other controller, and for our caches, before a run counts as skipped.
@@ -99,7 +99,7 @@ impl CronJobSnapshot {
         let reviewer = Reviewer { analysis: &analysis };
         reviewer.review_jobs(watch, &mut review);
         // The runs that no controller starts are left to the one that takes over, which knows the policies.
-        if self.cronjob.controller == Controller::Other && !self.has_zero_deadline() {
+        if self.cronjob.controller == RunBy::Other && !self.has_zero_deadline() {
             review.wrong_zone = reviewer.new_wrong_zone(watch);
             if let Ok(pending_runs) = &analysis.pending_runs
                 && !analysis.has_other_times()
@@ -170,7 +170,7 @@ impl Reviewer<'_> {
     /// starts.
     fn is_foreign(&self, job: &JobObject) -> bool {
         let cronjob = &self.analysis.snapshot.cronjob;
-        if cronjob.controller == Controller::Other {
+        if cronjob.controller == RunBy::Other {
             return true;
         }
         if job.scheduled_time.is_some_and(|at| recorded::is_created_again(self.analysis.history(), at, job)) {
@@ -196,7 +196,7 @@ impl Reviewer<'_> {
     fn outcome_of_finished(&self, job: &JobObject) -> Option<FinishedRun> {
         let (request, at) = recorded::identity(&self.analysis.snapshot.cronjob, job, self.analysis.now);
         let name = request.as_ref().map(|_| job.key.name.clone());
-        Some(FinishedRun { request, job: name, ..FinishedRun::of(at, job)? })
+        Some(FinishedRun { request, job_name: name, ..FinishedRun::of(at, job)? })
     }
 
     /// The outcome of a Job that was deleted before it finished.
@@ -206,7 +206,7 @@ impl Reviewer<'_> {
         let result = if is_replaced { JobResult::Replaced } else { JobResult::Unknown };
         let name = request.as_ref().map(|_| job.key.name.clone());
         let ended = (is_replaced || request.is_some()).then_some(deleted_at);
-        FinishedRun { request, job: name, ..FinishedRun::new(at, result, job.creation_time, ended) }
+        FinishedRun { request, job_name: name, ..FinishedRun::new(at, result, job.creation_time, ended) }
     }
 
     /// Whether a later run can still show that `concurrencyPolicy: Replace` has deleted the Job of `run`.
@@ -225,7 +225,7 @@ impl Reviewer<'_> {
         // Once the deletion is recorded, a run that starts later says nothing about it.
         let is_recorded =
             self.analysis.history().scheduled().any(|run| run.at == at && run.result == JobResult::Unknown);
-        if !is_recorded && self.analysis.scheduled().any(|run| run.scheduled_time > at && run.job.is_some()) {
+        if !is_recorded && self.analysis.scheduled().any(|run| run.scheduled_time > at && run.job_name.is_some()) {
             return true;
         }
         let Ok(pending_runs) = &self.analysis.pending_runs else { return false };

@@ -15,7 +15,7 @@ use super::notifier::Shared;
 use super::queue::{FIRST_BACKOFF, MAX_BACKOFF};
 use super::state::DeliveryOutcome;
 use super::worker::{classify, error_text};
-use super::{Notice, Notifier, Topic};
+use super::{ControllerNotice, Notifier, Topic};
 use crate::model::{ObjectKey, WallTime, timestamp};
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
@@ -27,20 +27,20 @@ const MOST_EXAMPLES: usize = 5;
 pub(crate) struct Alarm {
     topic: Topic,
     /// The open problem, or the all-clear of the last one. Its time is that of the last change between the two.
-    state: Mutex<Option<Notice>>,
+    state: Mutex<Option<ControllerNotice>>,
     /// The CronJobs that the problem has affected last. It is empty for a problem of the whole installation.
     cronjobs: Mutex<Vec<ObjectKey>>,
 }
 
 /// What a receiver has accepted last.
 struct Told {
-    state: Notice,
+    state: ControllerNotice,
     at: Instant,
     wall: WallTime,
 }
 
 impl Told {
-    fn covers(&self, state: &Notice, repeat_after: Duration, now: Instant) -> bool {
+    fn covers(&self, state: &ControllerNotice, repeat_after: Duration, now: Instant) -> bool {
         let is_same = (self.state.time, self.state.is_all_clear) == (state.time, state.is_all_clear);
         is_same && (state.is_all_clear || now < self.at + repeat_after)
     }
@@ -58,7 +58,8 @@ impl Alarm {
             Some(open) if !open.is_all_clear => open.description = description,
             _ => {
                 tracing::warn!(alert = self.topic.alert_name(), description, "raised an alarm");
-                *state = Some(Notice { topic: self.topic.clone(), description, time: now, is_all_clear: false });
+                *state =
+                    Some(ControllerNotice { topic: self.topic.clone(), description, time: now, is_all_clear: false });
             }
         }
     }
@@ -89,7 +90,7 @@ impl Alarm {
         tracing::info!(alert = self.topic.alert_name(), "cleared an alarm");
         let description =
             format!("{description} The alarm lasted from {} to {}.", timestamp(open.time), timestamp(now));
-        *state = Some(Notice { description, time: now, is_all_clear: true, ..open });
+        *state = Some(ControllerNotice { description, time: now, is_all_clear: true, ..open });
     }
 
     /// Stops the reminders without an all-clear, because the caller can no longer judge the problem.

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::queue::MAX_BACKOFF;
 use super::text::truncate;
-use super::{Notice, Notifier, Topic};
+use super::{ControllerNotice, Notifier, Topic};
 use crate::clock::Clock;
 use crate::model::{FAILING_REASON, Notification, REJECTED_REASON, WallTime, timestamp};
 
@@ -181,7 +181,8 @@ impl Notifier {
                     FaultKind::Failing => (FAILING_REASON, Topic::ReceiverFailing(name)),
                 };
                 warn(&fault.notification, reason, message.clone());
-                let notice = Notice { topic, description: message + ".", time: fault.time, is_all_clear: false };
+                let notice =
+                    ControllerNotice { topic, description: message + ".", time: fault.time, is_all_clear: false };
                 if needs_notice && self.send_notice(&notice).await.iter().any(|delivery| delivery.error.is_none()) {
                     shared.update(|state| state.faults(index).reports(kind).on_noticed(shared.clock.mono()));
                 }

@@ -17,7 +17,7 @@ use super::protocol::{Batch, CONCURRENCY, DEFAULT_LIFETIME, Dispatcher, Protocol
 use super::queue::Queue;
 use super::state::DeliveryOutcome;
 use super::text::{self, MessageContext};
-use super::{FileError, Notice, Request};
+use super::{ControllerNotice, FileError, Request};
 use crate::model::{Flavor, Kinds, Notification, NotificationKind, Recipient, WallTime};
 
 /// Healthchecks records a check-in at its time of arrival, so a late success would count for a later run.
@@ -73,7 +73,7 @@ impl Protocol for Healthchecks {
     }
 
     /// The installation has no check here. Those of its CronJobs go down by themselves when their pings stop.
-    fn notice_request(&self, _notice: &Notice, _context: MessageContext) -> Option<Request> {
+    fn notice_request(&self, _notice: &ControllerNotice, _context: MessageContext) -> Option<Request> {
         None
     }
 

@@ -45,7 +45,7 @@ pub(crate) use alerts::Alert;
 pub use config::{ConfigError, ConfigProblem, HeartbeatConfig, NotificationConfig, ReceiverConfig, ReceiverType};
 pub(crate) use directory::Directory;
 pub use files::FileError;
-pub(crate) use notice::{Notice, NoticeDelivery, Topic};
+pub(crate) use notice::{ControllerNotice, NoticeDelivery, Topic};
 pub use notifier::Notifier;
 pub(crate) use protocol::Alerts;
 pub(crate) use sample::Sample;

@@ -21,7 +21,7 @@ const RETRY_AFTER: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(
 pub(super) const NOTICE_LIFETIME: TimeDelta = TimeDelta::minutes(15);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Notice {
+pub(crate) struct ControllerNotice {
     pub(crate) topic: Topic,
     /// Whole sentences, without any text that a tenant controls but the names of objects.
     pub(crate) description: String,
@@ -51,7 +51,7 @@ pub(crate) struct NoticeDelivery {
     pub(crate) error: Option<String>,
 }
 
-impl Notice {
+impl ControllerNotice {
     pub(super) fn summary(&self) -> String {
         match (&self.topic, self.is_all_clear) {
             (Topic::ControllerDown, false) => "cronjob-controller is down".to_owned(),
@@ -99,7 +99,7 @@ impl Notifier {
     pub(crate) async fn send_last_notice(&self, topic: Topic, description: String, time: WallTime) {
         const SEND_WITHIN: Duration = Duration::from_secs(5);
         tracing::warn!(alert = topic.alert_name(), description, "sending a notice before stopping");
-        let notice = Notice { topic, description, time, is_all_clear: false };
+        let notice = ControllerNotice { topic, description, time, is_all_clear: false };
         let Ok(deliveries) = tokio::time::timeout(SEND_WITHIN, self.send_notice(&notice)).await else {
             tracing::warn!("not all receivers accepted the notice in time");
             return;
@@ -112,7 +112,7 @@ impl Notifier {
     }
 
     /// Sends `notice` to each default receiver that takes it, except the one that it is about.
-    pub(crate) async fn send_notice(&self, notice: &Notice) -> Vec<NoticeDelivery> {
+    pub(crate) async fn send_notice(&self, notice: &ControllerNotice) -> Vec<NoticeDelivery> {
         let Some(shared) = self.shared() else { return Vec::new() };
         let mut deliveries = Vec::new();
         for index in 0..shared.config.receivers.len() {
@@ -126,7 +126,7 @@ impl Notifier {
 
 impl Shared {
     /// The request for the receiver at `index`, if that gets the notice.
-    pub(super) fn notice_request(&self, index: usize, notice: &Notice) -> Option<Request> {
+    pub(super) fn notice_request(&self, index: usize, notice: &ControllerNotice) -> Option<Request> {
         let receiver = &self.config.receivers[index];
         if !receiver.default || notice.topic.receiver() == Some(&receiver.name) {
             return None;

@@ -21,7 +21,7 @@ use super::queue::{FIRST_BACKOFF, Queue};
 use super::slack::{Entry, Slack};
 use super::state::DeliveryOutcome;
 use super::text::MessageContext;
-use super::{FileError, Notice, ReceiverType, Request};
+use super::{ControllerNotice, FileError, ReceiverType, Request};
 use crate::model::{Flavor, Kinds, Notification, NotificationKind, ObjectKey, Recipient, WallTime};
 
 /// How long a notification is retried before it is dropped, unless the protocol sets a shorter time.
@@ -50,7 +50,7 @@ pub(super) trait Protocol: Sync {
     fn test_request(&self, sample: Notification, context: MessageContext) -> Request;
 
     /// Builds the request for a notice, or returns `None` if the receiver does not get it.
-    fn notice_request(&self, notice: &Notice, context: MessageContext) -> Option<Request>;
+    fn notice_request(&self, notice: &ControllerNotice, context: MessageContext) -> Option<Request>;
 
     /// Whether the configuration may set `allOutcomes` for such a receiver.
     fn supports_all_outcomes(&self) -> bool {

@@ -63,7 +63,7 @@ impl RunId {
     /// Whether the run with this `key` is part of a backfill. The name of its Job shows that even after the history has
     /// dropped the request.
     pub(crate) fn is_backfill(cronjob: &CronJobObject, key: &RunKey) -> bool {
-        let (Some(id), Some(job)) = (&key.request, &key.job) else { return false };
+        let (Some(id), Some(job)) = (&key.request, &key.job_name) else { return false };
         Self::Backfill(id.clone(), key.at).names(cronjob).iter().any(|name| **name == **job)
     }
 

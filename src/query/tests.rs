@@ -243,7 +243,7 @@ fn events_are_read_for_an_observed_run_that_could_have_started() {
 
 #[test]
 fn the_controller_that_wrote_last_is_in_charge_unless_the_cronjob_was_released() {
-    for (ours, expected) in [("07:00", Controller::Other), ("08:10", Controller::Ours)] {
+    for (ours, expected) in [("07:00", RunBy::Other), ("08:10", RunBy::Ours)] {
         let mut case = Case::built_in().history(json!([]));
         let managers = case.cronjob["metadata"]["managedFields"].as_array_mut().unwrap();
         managers[0]["time"] = json!(at("08:00"));

@@ -1,6 +1,6 @@
 //! Observability of a running process: metrics, health probes, status pages and logs, and the HTTP servers for them.
 //!
-//! Begin with [`Registry`], which holds the metrics, and [`Health`], which holds the checks behind `/livez` and
+//! Begin with [`Registry`], which holds the metrics, and [`Probes`], which holds the checks behind `/livez` and
 //! `/readyz`. [`metrics_router`], [`health_router`] and [`pages_router`] expose them and the status pages over HTTP,
 //! and [`serve`] runs a router on a listener. The secure metrics port adds TLS with a [`Certificate`], and
 //! authentication and authorization with [`Access`].
@@ -16,7 +16,6 @@
 mod access;
 mod certificate;
 mod controller;
-mod health;
 mod jobs;
 mod listen;
 mod logs;
@@ -24,6 +23,7 @@ mod metrics;
 mod pages;
 mod pools;
 mod ports;
+mod probes;
 mod process;
 mod review_cache;
 mod routes;
@@ -34,12 +34,12 @@ pub(crate) use crate::model::InvalidReason;
 pub use access::{Access, Question, Reviewer, User, Verdict};
 pub use certificate::{Certificate, CertificateError, CertificateSource};
 pub use controller::{Breach, CROWD, ControllerMetrics, CronMetrics};
-pub use health::{Health, Heartbeat, Scope};
 pub use listen::{answer, serve};
 pub use logs::{LogError, LogFormat, init as init_logs, log_panics, subscriber as log_subscriber};
 pub use metrics::{Exposition, Registry};
 pub use pages::{Flag, Status, pages_router};
 pub(crate) use pools::PoolMetrics;
 pub use ports::PortMetrics;
+pub use probes::{Heartbeat, Probes, Scope};
 pub use routes::{health_router, metrics_router};
 pub(crate) use runs::RunMetrics;

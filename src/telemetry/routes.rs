@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 
-use super::{Exposition, Health, Registry, Scope};
+use super::{Exposition, Probes, Registry, Scope};
 
 /// Routes `/metrics`. It serves OpenMetrics if the `Accept` header names it, and otherwise Prometheus text.
 pub fn metrics_router(registry: Registry) -> Router {
@@ -17,14 +17,14 @@ pub fn metrics_router(registry: Registry) -> Router {
 
 /// Routes `/healthz`, `/livez` and `/readyz`, which accept `?verbose` and `?exclude=NAME`. Each check also has a path
 /// of its own, such as `/livez/ping`.
-pub fn health_router(health: Health) -> Router {
+pub fn health_router(health: Probes) -> Router {
     [("healthz", Scope::Live), ("livez", Scope::Live), ("readyz", Scope::Ready)]
         .into_iter()
         .fold(Router::new(), |router, (probe, scope)| {
-            let all = move |State(health): State<Health>, RawQuery(query): RawQuery| async move {
+            let all = move |State(health): State<Probes>, RawQuery(query): RawQuery| async move {
                 probe_response(&health, probe, scope, query.as_deref().unwrap_or_default())
             };
-            let one = move |State(health): State<Health>, Path(name): Path<String>| async move {
+            let one = move |State(health): State<Probes>, Path(name): Path<String>| async move {
                 check_response(&health, scope, &name)
             };
             router.route(&format!("/{probe}"), get(all)).route(&format!("/{probe}/{{name}}"), get(one))
@@ -42,7 +42,7 @@ async fn metrics(State(registry): State<Registry>, headers: HeaderMap) -> Respon
 }
 
 /// Runs all checks of a probe. The body lists them if one has failed or the query has `verbose`.
-fn probe_response(health: &Health, probe: &str, scope: Scope, query: &str) -> Response {
+fn probe_response(health: &Probes, probe: &str, scope: Scope, query: &str) -> Response {
     let mut verbose = false;
     let mut exclude = BTreeSet::new();
     for part in query.split('&') {
@@ -62,7 +62,7 @@ fn probe_response(health: &Health, probe: &str, scope: Scope, query: &str) -> Re
     }
 }
 
-fn check_response(health: &Health, scope: Scope, name: &str) -> Response {
+fn check_response(health: &Probes, scope: Scope, name: &str) -> Response {
     match health.run_check(scope, name) {
         Some(Ok(())) => text_response(StatusCode::OK, "ok".to_owned()),
         Some(Err(reason)) => {
@@ -109,7 +109,7 @@ mod tests {
 
     #[tokio::test]
     async fn probes_return_ok_and_list_their_checks_if_verbose() {
-        let router = health_router(Health::default());
+        let router = health_router(Probes::default());
         for probe in ["healthz", "livez", "readyz"] {
             assert_eq!(send(router.clone(), &format!("/{probe}"), "*/*").await.2, "ok");
             let (_, _, verbose) = send(router.clone(), &format!("/{probe}?verbose"), "*/*").await;
@@ -121,7 +121,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_failed_probe_returns_500_and_always_lists_its_checks() {
-        let health = Health::default();
+        let health = Probes::default();
         health.check("caches", Scope::Ready, || Err("not listed yet".to_owned()));
         let router = health_router(health);
         let (status, _, body) = send(router.clone(), "/readyz", "*/*").await;

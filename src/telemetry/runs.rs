@@ -19,8 +19,8 @@ use crate::clock::Clock;
 use crate::model::{CronJobGauges, FailureKind, GaugePriority, JobResult, ObjectKey, Reason, RunRecord};
 
 /// The name of a CronJob controller, which is the value of the label `controller`.
-type Controller = &'static str;
-type GaugesByCronJob = BTreeMap<(Controller, ObjectKey), CronJobGauges>;
+type ControllerName = &'static str;
+type GaugesByCronJob = BTreeMap<(ControllerName, ObjectKey), CronJobGauges>;
 /// Returns the value of one gauge for a CronJob, or `None` if the CronJob has no series in that gauge.
 type GaugeValue = fn(&CronJobGauges) -> Option<i64>;
 
@@ -83,14 +83,14 @@ impl RunMetrics {
     }
 
     /// Creates the counters at zero, so that `increase()` sees the first outcome.
-    pub(crate) fn add_controller(&self, controller: Controller) {
+    pub(crate) fn add_controller(&self, controller: ControllerName) {
         FailureKind::ALL.iter().for_each(|kind| self.add_failure(controller, *kind, 0));
         JobResult::ALL.iter().for_each(|result| self.add_outcome(controller, result.as_str(), "", 0));
         Reason::ALL.iter().for_each(|reason| self.add_outcome(controller, "skipped", reason.as_str(), 0));
     }
 
     /// Counts the outcome of a finished run or of skipped runs, and the cause if the run failed.
-    pub(crate) fn count(&self, controller: Controller, record: &RunRecord) {
+    pub(crate) fn count(&self, controller: ControllerName, record: &RunRecord) {
         if let RunRecord::Finished(run) = record
             && !matches!(run.result, JobResult::Succeeded | JobResult::Unknown)
         {
@@ -103,17 +103,17 @@ impl RunMetrics {
         }
     }
 
-    fn add_failure(&self, controller: Controller, kind: FailureKind, count: u64) {
+    fn add_failure(&self, controller: ControllerName, kind: FailureKind, count: u64) {
         self.failures.get_or_create(&[("controller", controller), ("cause", kind.as_str())]).inc_by(count);
     }
 
-    fn add_outcome(&self, controller: Controller, outcome: &'static str, reason: &'static str, count: u32) {
+    fn add_outcome(&self, controller: ControllerName, outcome: &'static str, reason: &'static str, count: u32) {
         let labels = [("controller", controller), ("outcome", outcome), ("reason", reason)];
         self.outcomes.get_or_create(&labels).inc_by(count.into());
     }
 
     /// Sets the gauges of a CronJob, or removes them if `health` is `None`.
-    pub(crate) fn set_health(&self, controller: Controller, key: &ObjectKey, health: Option<CronJobGauges>) {
+    pub(crate) fn set_health(&self, controller: ControllerName, key: &ObjectKey, health: Option<CronJobGauges>) {
         match health {
             Some(health) => self.lock().insert((controller, key.clone()), health),
             None => self.lock().remove(&(controller, key.clone())),
@@ -121,7 +121,7 @@ impl RunMetrics {
     }
 
     /// Removes the gauges of all CronJobs of `controller`.
-    pub(crate) fn clear_health(&self, controller: Controller) {
+    pub(crate) fn clear_health(&self, controller: ControllerName) {
         self.lock().retain(|(owner, _), _| *owner != controller);
     }
 

@@ -3,7 +3,7 @@
 use cronjob_controller::clock::Clock;
 use cronjob_controller::cluster::{ApiClientOptions, Clients};
 use cronjob_controller::controllers::Setup;
-use cronjob_controller::telemetry::{Health, Registry};
+use cronjob_controller::telemetry::{Probes, Registry};
 
 /// A setup that sends all requests through `client`, with the default limits. It has new metrics and health checks, and
 /// neither an observer nor leader election. The caller assigns the fields that it needs to be different.
@@ -14,7 +14,7 @@ pub(crate) fn default_setup(client: kube::Client, clock: Clock, seed: u64) -> Se
         clock,
         seed,
         registry: Registry::new(),
-        health: Health::default(),
+        health: Probes::default(),
         observer: None,
         election: None,
     }

@@ -207,7 +207,11 @@ fn the_output_of_the_last_failure_and_the_days_do_not_count_toward_the_size_limi
 fn a_manual_run_that_an_unconfirmed_write_has_dropped_is_not_added_again() {
     let failed = decode_history(VERSION_1, &"u".into()).get().log.last_failure.clone().unwrap();
     let mut local = History::default();
-    local.add_finished(FinishedRun { request: Some("manual".into()), job: Some("by-hand".into()), ..failed.clone() });
+    local.add_finished(FinishedRun {
+        request: Some("manual".into()),
+        job_name: Some("by-hand".into()),
+        ..failed.clone()
+    });
     for minutes in 1..=10 {
         local.add_finished(FinishedRun { at: failed.at + chrono::TimeDelta::minutes(minutes), ..failed.clone() });
     }
@@ -261,7 +265,7 @@ fn the_replacing_run_of_0_7_is_read_and_written_without_loss() {
 #[test]
 fn a_manual_run_is_new_until_its_own_entry_is_dropped() {
     let failed = decode_history(VERSION_1, &"u".into()).get().log.last_failure.clone().unwrap();
-    let manual = FinishedRun { request: Some("manual".into()), job: Some("by-hand".into()), ..failed.clone() };
+    let manual = FinishedRun { request: Some("manual".into()), job_name: Some("by-hand".into()), ..failed.clone() };
     let mut history = History::default();
     for minutes in 1..=15 {
         history.add_finished(FinishedRun { at: failed.at + chrono::TimeDelta::minutes(minutes), ..failed.clone() });

@@ -76,7 +76,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     fields.add("Run", [run.as_ref().map_or_else(|| "none so far".to_owned(), times)]);
     run.iter().for_each(|run| fields.add_run(run));
     if let Some(active) = active.filter(|active| active.output().is_some()) {
-        fields.add("Active Job", &active.job);
+        fields.add("Active Job", &active.job_name);
         fields.add_output(&active);
     }
     let line =
@@ -123,7 +123,7 @@ impl Fields {
         self.add_cell("Outcome", (outcome + &detail, color));
         self.add("Cause", &run.message);
         self.add_output(run);
-        self.add("Job", &run.job);
+        self.add("Job", &run.job_name);
         self.add("Request", &run.request);
         let source = match run.source {
             RunSource::History => "the controller's run history",

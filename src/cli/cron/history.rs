@@ -61,7 +61,7 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
         ("DELAY", true, &|run| output::seconds(run.delay_seconds)),
         ("START", wide, &|run| output::seconds(run.start_seconds)),
         ("DURATION", true, &|run| output::seconds(run.duration_seconds)),
-        ("JOB", true, &|run| optional(run.job.as_ref())),
+        ("JOB", true, &|run| optional(run.job_name.as_ref())),
         ("REQUEST", runs.iter().any(|run| run.request.is_some()), &|run| optional(run.request.as_ref())),
         ("SOURCE", wide, &|run| plain(run.source)),
         ("MESSAGE", wide, &|run| optional(run.message.as_ref())),

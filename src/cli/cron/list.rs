@@ -16,7 +16,7 @@ use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
 use crate::model::{Flavor, shortened};
 use crate::query::{
-    Controller, CronJobRecord, CronJobSnapshot, CronJobSummary, Evidence, Results, Run, group_by_cause, text,
+    CronJobRecord, CronJobSnapshot, CronJobSummary, Evidence, Results, Run, RunBy, group_by_cause, text,
 };
 use crate::schedule::Zone;
 
@@ -180,13 +180,13 @@ fn note_uncertain_forecasts(snapshots: &[CronJobSnapshot]) {
         }
     };
     note("policy annotations are assumed to apply, which needs cronjob-controller", |cronjob| {
-        cronjob.policy().is_set && cronjob.controller == Controller::Unknown
+        cronjob.policy().is_set && cronjob.controller == RunBy::Unknown
     });
     note("policy annotations change no run, because another controller is in charge", |cronjob| {
-        cronjob.policy().is_set && cronjob.controller == Controller::Other
+        cronjob.policy().is_set && cronjob.controller == RunBy::Other
     });
     note("a backfill or manual run is open, and starts runs besides the schedule", |cronjob| {
-        cronjob.controller != Controller::Other && cronjob.open_requests().next().is_some()
+        cronjob.controller != RunBy::Other && cronjob.open_requests().next().is_some()
     });
 }
 

@@ -14,8 +14,7 @@ use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::CommandReporter;
-use crate::model::FailureKind;
-use crate::model::Member;
+use crate::model::{FailureKind, Member};
 use crate::query::follow::{LogSink, Reader};
 use crate::query::logs::{ContainerLog, Containers, Gone, ReadError};
 use crate::query::{CronJobSnapshot, Evidence, Run, text};
@@ -78,7 +77,7 @@ pub(super) async fn execute(LogsArgs { choice: args, common }: LogsArgs) -> anyh
     let runs = snapshot.runs(session.as_of, &Evidence::default());
     let name = select(session, &snapshot, &runs, &args).with_context(|| snapshot.cronjob.to_string())?;
     let Err(error) = print(session, &snapshot, &name, &args).await else { return session.report.finish() };
-    let Some(run) = runs.iter().find(|run| error.is::<Gone>() && run.job.as_ref() == Some(&name)) else {
+    let Some(run) = runs.iter().find(|run| error.is::<Gone>() && run.job_name.as_ref() == Some(&name)) else {
         return Err(error);
     };
     let links = session.settings(&args.lease).await.links;
@@ -95,7 +94,7 @@ pub(super) async fn execute(LogsArgs { choice: args, common }: LogsArgs) -> anyh
         }
         return Err(error);
     };
-    let is_older = runs.iter().any(|other| other.job.is_some() && other.created() > run.created());
+    let is_older = runs.iter().any(|other| other.job_name.is_some() && other.created() > run.created());
     if is_older && args.job.is_none() && args.at.is_none() {
         let time = text::time(run.scheduled_time, session.zone(&snapshot));
         terminal::note(format!("The newest run has left no log. This is the failure of {time}."));
@@ -172,17 +171,17 @@ fn select(session: &Session, snapshot: &CronJobSnapshot, runs: &[Run], args: &Ch
         (Some(name), _) => Ok(name.as_str().into()),
         (None, None) => {
             let kept = runs.iter().filter(|run| run.output().is_some());
-            let kept = kept.filter_map(|run| Some((Some(run.created()), run.job.clone()?)));
+            let kept = kept.filter_map(|run| Some((Some(run.created()), run.job_name.clone()?)));
             let newest = kept
                 .chain(jobs.iter().map(|job| (job.creation_time, job.key.name.clone())))
                 .max_by_key(|candidate| candidate.0);
-            let deleted = || runs.iter().find_map(|run| run.job.clone());
+            let deleted = || runs.iter().find_map(|run| run.job_name.clone());
             newest.map(|(_, name)| name).or_else(deleted).context("it has no Jobs; `explain` says why")
         }
         (None, period) => {
             let run =
                 snapshot.explain_within(session.as_of, period, &Evidence::default()).run.context("it has no runs")?;
-            let Some(name) = run.job else {
+            let Some(name) = run.job_name else {
                 let why = run.message.as_deref().unwrap_or("It is not due yet");
                 bail!("the run scheduled for {} has no Job. {why}", text::time(run.scheduled_time, zone));
             };

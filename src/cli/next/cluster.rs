@@ -8,7 +8,7 @@ use crate::cli::connection::Connection;
 use crate::cli::terminal::Terminal;
 use crate::client::Selection;
 use crate::model::WallTime;
-use crate::query::{AsOf, Controller, CronJobSnapshot, read_snapshots};
+use crate::query::{AsOf, CronJobSnapshot, RunBy, read_snapshots};
 
 /// The outer error is a failure to read the CronJob (exit code 1). The inner error means that a flag or the schedule is
 /// invalid (exit code 2).
@@ -25,7 +25,7 @@ fn report_on(args: &NextArgs, snapshot: &CronJobSnapshot, from: WallTime) -> Res
     let cronjob = &snapshot.cronjob;
     let plan = snapshot.plan(AsOf { now: from, local: args.default_zone()? });
     let mut report = Report::default();
-    if cronjob.policy().is_set && cronjob.controller == Controller::Other {
+    if cronjob.policy().is_set && cronjob.controller == RunBy::Other {
         report.warnings.push(format!("{cronjob}: its scheduling policies are not applied until it is adopted"));
     } else if let Some(key) = cronjob.calendar().filter(|_| snapshot.calendar.is_none()) {
         report.warnings.push(format!("{cronjob}: its calendar {key} could not be read, and is not applied"));

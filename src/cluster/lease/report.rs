@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::clock::Clock;
 use crate::model::WallTime;
-use crate::telemetry::{Health, Scope};
+use crate::telemetry::{Probes, Scope};
 
 /// How long after the lease duration the liveness check fails, as in kube-controller-manager.
 const TOLERANCE: Duration = Duration::from_secs(20);
@@ -106,7 +106,7 @@ impl Leadership {
 
     /// Adds the liveness check `leaderElection`. It fails if this process acts as the leader but has not renewed the
     /// Lease for the lease duration plus 20 s.
-    pub fn check(&self, health: &Health, lease_duration: Duration) {
+    pub fn check(&self, health: &Probes, lease_duration: Duration) {
         let this = self.clone();
         health.check("leaderElection", Scope::Live, move || {
             let Some(renewed) = this.lock().renewed else { return Ok(()) };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::checks::breach_of;
 use super::coordination::TableCoordinator;
 use super::failover::FailoverState;
-use super::monitor_io::{Notified, Reported, Turn};
+use super::monitor_io::{HistoryPermit, Notified, Reported};
 use super::permissions::Patch;
 use super::shared::Shared;
 use crate::api::history_size;
@@ -111,7 +111,7 @@ impl CronJobs {
         reconcile: &mut Reconcile<'_>,
         monitor: &mut Monitor<'_>,
         notified: &mut Notified,
-        turn: &mut Option<Box<Turn>>,
+        turn: &mut Option<Box<HistoryPermit>>,
         engine: &StepContext,
     ) {
         let shared = &self.shared;
@@ -153,7 +153,12 @@ impl CronJobs {
     }
 
     /// Postpones a history that may wait, unless the reconcile has a `turn` or gets one at once.
-    fn pace_first_history(&self, reconcile: &mut Reconcile<'_>, monitor: &Monitor<'_>, turn: &mut Option<Box<Turn>>) {
+    fn pace_first_history(
+        &self,
+        reconcile: &mut Reconcile<'_>,
+        monitor: &Monitor<'_>,
+        turn: &mut Option<Box<HistoryPermit>>,
+    ) {
         if turn.is_some() || !monitor.may_delay_history(&reconcile.history_handle()) {
             return;
         }

@@ -84,7 +84,7 @@ impl Reporter {
                 job = if run.request.is_none() {
                     Some(job_name(&cronjob.name, run.at))
                 } else {
-                    run.job.as_deref().map(str::to_owned)
+                    run.job_name.as_deref().map(str::to_owned)
                 },
                 request = run.request.as_deref(),
                 delay_s = run.delay_s,

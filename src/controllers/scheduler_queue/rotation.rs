@@ -21,7 +21,7 @@ pub(super) struct Demand {
 
 /// Identifies a waiting Job. It keeps the group, which an edit of the CronJob can change meanwhile.
 #[derive(Clone, Copy)]
-pub(super) struct Ticket {
+pub(super) struct WaitingJob {
     group: RequestGroup,
     arrival: Arrival,
 }
@@ -81,7 +81,7 @@ impl Rotation {
         self.groups.values().all(|group| group.order.is_empty())
     }
 
-    pub(super) fn push(&mut self, key: &ObjectKey, demand: Demand, since: WallTime) -> Ticket {
+    pub(super) fn push(&mut self, key: &ObjectKey, demand: Demand, since: WallTime) -> WaitingJob {
         self.arrivals += 1;
         let (arrival, round) = ((since, self.arrivals), self.groups[demand.group].round);
         self.update(&key.namespace, |namespace| {
@@ -91,10 +91,10 @@ impl Rotation {
             }
             list.jobs.insert(arrival, (key.clone(), demand));
         });
-        Ticket { group: demand.group, arrival }
+        WaitingJob { group: demand.group, arrival }
     }
 
-    pub(super) fn remove(&mut self, key: &ObjectKey, ticket: Ticket) {
+    pub(super) fn remove(&mut self, key: &ObjectKey, ticket: WaitingJob) {
         self.update(&key.namespace, |namespace| namespace.lists[ticket.group].jobs.remove(&ticket.arrival));
     }
 

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use tokio::time::Instant;
 
 use super::room::{Room, STALLED_AFTER};
-use super::rotation::{Demand, Rotation, Ticket};
+use super::rotation::{Demand, Rotation, WaitingJob};
 use crate::model::{ByGroup, ObjectKey, RequestGroup, Uid, WallTime};
 
 /// How long an unhandled Pod counts. Pods that their scheduler never handles thus slow the others only briefly.
@@ -54,13 +54,13 @@ pub(super) struct State {
 struct Scheduler {
     room: Room,
     rotation: Rotation,
-    tickets: FxHashMap<ObjectKey, Ticket>,
-    turns: FxHashMap<ObjectKey, Turn>,
+    tickets: FxHashMap<ObjectKey, WaitingJob>,
+    turns: FxHashMap<ObjectKey, SchedulerTurn>,
     /// Ordered by when their turns began.
     unhandled_pods: BTreeSet<(Instant, Uid)>,
 }
 
-struct Turn {
+struct SchedulerTurn {
     group: RequestGroup,
     began: Instant,
     /// The Pods that the Job may still create.
@@ -262,7 +262,8 @@ impl Scheduler {
         // would get twice as many Jobs from us.
         let start_cost = usize::from(demand.is_first && self.has_overdue_pod(now));
         self.room.on_turn(demand.pods + start_cost, now);
-        self.turns.insert(key.clone(), Turn { group: demand.group, began: now, pods: demand.pods, start_cost });
+        self.turns
+            .insert(key.clone(), SchedulerTurn { group: demand.group, began: now, pods: demand.pods, start_cost });
     }
 
     fn is_idle(&self, now: Instant) -> bool {

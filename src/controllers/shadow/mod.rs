@@ -56,7 +56,7 @@ use crate::engine::{self, Supervisor};
 use crate::model::{Job, JobObject, ObjectKey};
 use crate::plan::CronJobObject;
 use crate::reconcile::Settings;
-use crate::telemetry::{Health, Scope};
+use crate::telemetry::{Probes, Scope};
 use crate::workqueue;
 
 type Jobs = CacheView<JobObject, Job>;
@@ -65,7 +65,7 @@ type Jobs = CacheView<JobObject, Job>;
 pub struct Shadow {
     shared: Shared,
     options: Options,
-    controllers: Vec<Controller>,
+    controllers: Vec<ShadowController>,
     tally: Tally,
     /// The number of open comparisons.
     open: Arc<AtomicUsize>,
@@ -77,14 +77,14 @@ struct Shared {
     watches: kube::Client,
     clock: Clock,
     namespaces: BTreeSet<Arc<str>>,
-    health: Health,
+    health: Probes,
     /// One for each namespace scope.
     caches: Vec<Caches>,
 }
 
 /// The shadow of one CronJob controller in one namespace scope.
 #[derive(Clone)]
-struct Controller {
+struct ShadowController {
     name: &'static str,
     handler: WatchHandler,
     cronjobs: Cache<CronJobObject>,
@@ -133,7 +133,7 @@ impl Shadow {
             let settings = Settings { flavor, local_zone: options.local_zone };
             let calls = Calls::new(api.clone(), flavor, ManagedBy::default());
             let comparator = Comparator { controller: registration.name, tally: tally.clone(), open: open.clone() };
-            Some(Controller::new(settings, calls, comparator, engine_options, caches))
+            Some(ShadowController::new(settings, calls, comparator, engine_options, caches))
         };
         let per_namespace = |registration| std::iter::repeat(registration).zip(sources.iter().zip(&shared.caches));
         let controllers = controllers.iter().flat_map(per_namespace).filter_map(initialize).collect();
@@ -147,12 +147,12 @@ impl Shadow {
         // Dropping this future stops the spawned tasks too.
         let _stops = stop.clone().drop_guard();
         for instances in controllers.chunk_by(|one, next| one.name == next.name) {
-            let readiness = Readiness::new(&shared.clock, instances.iter().map(Controller::subscribe));
+            let readiness = Readiness::new(&shared.clock, instances.iter().map(ShadowController::subscribe));
             shared.health.check(instances[0].name, Scope::Ready, move || readiness.check());
         }
         let watching = CancellationToken::new();
         shared.caches.iter().for_each(|caches| caches.run(&tasks, &watching));
-        let run = |controller: &Controller| {
+        let run = |controller: &ShadowController| {
             let (controller, stop) = (controller.clone(), stop.clone());
             async move {
                 run_once_begun(
@@ -173,7 +173,7 @@ impl Shadow {
     }
 }
 
-impl Controller {
+impl ShadowController {
     fn new(settings: Settings, calls: Calls, comparator: Comparator, engine: engine::Options, caches: &Caches) -> Self {
         let (name, index) = (comparator.controller, settings.flavor as usize);
         let (cronjobs, jobs) =

@@ -33,7 +33,7 @@ impl Facts<'_> {
             return false;
         }
         let Some(stuck) = &self.history().incident().stuck else { return true };
-        let cause = reason.job.as_ref().and_then(|run| run.cause.as_ref());
+        let cause = reason.culprit.as_ref().and_then(|run| run.cause.as_ref());
         if !reason.run.is_same(&stored.run) {
             return cause.map(|cause| cause.kind) != stuck.kind();
         }

@@ -56,7 +56,7 @@ impl Condition {
 
 /// Whether the latest news of a member may be sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Turn {
+pub(super) enum MemberTurn {
     Waiting(Content),
     Released,
     /// Released as the first news of its cause, whose entry therefore goes before updates.
@@ -81,7 +81,7 @@ pub(super) struct Member {
     pub(super) condition: Condition,
     /// Whether its lapse is unrepaired. Another problem may keep it broken for longer.
     pub(super) has_lapse: bool,
-    pub(super) turn: Turn,
+    pub(super) turn: MemberTurn,
     /// The IDs of its latest notifications that belong to the outbreak.
     pub(super) ids: Vec<Arc<str>>,
     pub(super) notified: Instant,
@@ -98,12 +98,12 @@ impl Member {
     }
 
     pub(super) fn is_waiting(&self) -> bool {
-        matches!(self.turn, Turn::Waiting(_))
+        matches!(self.turn, MemberTurn::Waiting(_))
     }
 
     /// Whether it waits with more than a reminder.
     fn has_news(&self) -> bool {
-        self.turn == Turn::Waiting(Content::News)
+        self.turn == MemberTurn::Waiting(Content::News)
     }
 
     /// Whether an entry counts it. After its all-clear it is past, unless that is among those `being_sent`.
@@ -236,7 +236,7 @@ impl Outbreak {
             since,
             condition,
             has_lapse: false,
-            turn: Turn::Waiting(if is_reminder { Content::Reminder } else { Content::News }),
+            turn: MemberTurn::Waiting(if is_reminder { Content::Reminder } else { Content::News }),
             ids,
             notified: now,
             all_clear: None,
@@ -277,7 +277,7 @@ impl Outbreak {
             Condition::Recovered
         };
         member.update(condition, notification, now);
-        member.turn = Turn::Waiting(Content::News);
+        member.turn = MemberTurn::Waiting(Content::News);
     }
 
     fn is_prompt(&self, member: &Member) -> bool {
@@ -318,7 +318,7 @@ impl Outbreak {
             return now;
         }
         let due_for = |member: &Member| match member.turn {
-            Turn::Waiting(content) if !self.is_prompt(member) => self.end_of_wait(content, now),
+            MemberTurn::Waiting(content) if !self.is_prompt(member) => self.end_of_wait(content, now),
             _ => now,
         };
         self.members_of(waiting).map(due_for).min().unwrap_or(now)
@@ -344,7 +344,7 @@ impl Outbreak {
         for id in waiting {
             let is_prompt = self.members.get(id).is_some_and(|member| self.is_prompt(member));
             let Some(member) = self.members.get_mut(id) else { continue };
-            member.turn = if is_prompt { Turn::First } else { Turn::Released };
+            member.turn = if is_prompt { MemberTurn::First } else { MemberTurn::Released };
             if is_prompt {
                 self.told.push(member.cause.clone());
             }

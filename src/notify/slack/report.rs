@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::outbreak::{Condition, Member, MemberId, Outbreak, Turn, id_of};
+use super::outbreak::{Condition, Member, MemberId, MemberTurn, Outbreak, id_of};
 use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
 use crate::model::{CauseKey, Flavor, Notification, NotificationKind, ObjectKey, timestamp};
 use crate::notify::text::{self, MessageContext};
@@ -64,7 +64,7 @@ impl Report {
         let is_covered =
             |member: &&Member| has_several_causes || news.first().is_some_and(|it| member.has_cause(&it.cause));
         let all_clears = BTreeSet::from_iter(news.iter().filter_map(|member| member.all_clear));
-        let is_new = news.iter().any(|member| member.turn == Turn::First);
+        let is_new = news.iter().any(|member| member.turn == MemberTurn::First);
         let covered = outbreak.members.values().filter(is_covered);
         let past = covered.clone().filter(|member| !member.is_counted_with(&all_clears));
         let ended = news.iter().filter(|member| member.condition.has_ended());

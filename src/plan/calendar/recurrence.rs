@@ -52,7 +52,7 @@ enum Ambiguity {
 }
 
 /// Why a rule was not expanded completely.
-enum Stop {
+enum Unexpanded {
     /// The rule is invalid or matches no day.
     Invalid,
     /// The budget ran out, so the occurrences after this day are missing.
@@ -199,7 +199,7 @@ impl Recurrence {
     /// Adds the occurrences after the first to `rules`, and subtracts their cost from `share`, this rule's part of the
     /// budget. The last search may make `share` negative. Returns whether calendar programs disagree about the
     /// occurrences.
-    fn expand(&self, event: &Event<'_>, share: &mut i64, rules: &mut Vec<Rule>) -> Result<bool, Stop> {
+    fn expand(&self, event: &Event<'_>, share: &mut i64, rules: &mut Vec<Rule>) -> Result<bool, Unexpanded> {
         let (first, mut last) = (event.first, self.until.map_or(HORIZON, |until| until.min(HORIZON)));
         if let Some((days, length)) = self.endless(event) {
             // The endless exclusion begins after the last exception. The occurrences before that are listed one by one.
@@ -212,10 +212,10 @@ impl Recurrence {
         if last <= first || self.count == Some(1) {
             return Ok(is_ambiguous);
         } else if *share <= 0 {
-            return Err(Stop::After(first));
+            return Err(Unexpanded::After(first));
         }
         *share -= self.fixed_cost();
-        let (set, mut reached) = (self.build(first).ok_or(Stop::Invalid)?, first);
+        let (set, mut reached) = (self.build(first).ok_or(Unexpanded::Invalid)?, first);
         let mut days = days_of(&set).peekable();
         is_ambiguous |= self.ambiguity == Ambiguity::UnlessStartMatches && days.peek() != Some(&first);
         // DTSTART is the first occurrence, whether the rule matches it or not.
@@ -226,11 +226,11 @@ impl Recurrence {
             if day >= last || self.count == Some(count) {
                 return Ok(is_ambiguous);
             } else if *share <= 0 {
-                return Err(Stop::After(day));
+                return Err(Unexpanded::After(day));
             }
         }
         *share -= self.cost((LAST_SEARCHED - reached).num_days());
-        if reached == first { Err(Stop::Invalid) } else { Ok(is_ambiguous) }
+        if reached == first { Err(Unexpanded::Invalid) } else { Ok(is_ambiguous) }
     }
 }
 
@@ -298,8 +298,8 @@ pub(super) fn expand(files: &mut [(Vec<Event<'_>>, Omissions)]) {
         match event.rules[number].expand(event, &mut unspent, &mut occurrences) {
             Ok(false) => {}
             Ok(true) => omissions.add(Omission::Ambiguous, named),
-            Err(Stop::Invalid) => omissions.add(Omission::Rule, named),
-            Err(Stop::After(day)) => {
+            Err(Unexpanded::Invalid) => omissions.add(Omission::Rule, named),
+            Err(Unexpanded::After(day)) => {
                 omissions.add(Omission::Budget, || format!("{} lacks occurrences after {day}", named()))
             }
         }

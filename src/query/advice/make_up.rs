@@ -9,7 +9,7 @@ use super::steps::Steps;
 use super::{Advisor, advise, suggest};
 use crate::model::{Policy, WallTime, timestamp};
 use crate::plan::{Budget, MAX_BACKFILL_RUNS, RequestKind, UserTime};
-use crate::query::{Advice, Controller, Run, RunOutcome, RunSource, text};
+use crate::query::{Advice, Run, RunBy, RunOutcome, RunSource, text};
 
 /// What a run was meant to do. Runs with equal work are made up for once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -178,13 +178,13 @@ impl Advisor<'_> {
 
     fn make_up_scheduled(&self, run: &Run, steps: &Steps<'_>) -> MakeUp<'_> {
         let remaining =
-            || self.analysis.running().filter(|run| !steps.deletes(run)).filter_map(|run| run.job.as_deref());
-        if let Some(job) = self.analysis.plan.blocker(remaining()).and_then(|cause| cause.job) {
+            || self.analysis.running().filter(|run| !steps.deletes(run)).filter_map(|run| run.job_name.as_deref());
+        if let Some(job) = self.analysis.plan.blocker(remaining()).and_then(|cause| cause.job_name) {
             return MakeUp::NotYet(Rival::Job(job));
         }
         if let Some(at) = self.due_run(steps).filter(|at| *at >= run.last_time()) {
             let is_blocked =
-                self.analysis.plan.blocker(self.analysis.running().filter_map(|run| run.job.as_deref())).is_some();
+                self.analysis.plan.blocker(self.analysis.running().filter_map(|run| run.job_name.as_deref())).is_some();
             let awaits = if steps.resumes {
                 DueRunAwaits::Resume
             } else if is_blocked {
@@ -211,13 +211,13 @@ impl Advisor<'_> {
 
     fn work_of(&self, run: &Run) -> Work {
         if self.analysis.is_manual(run) {
-            return Work::Manual(run.job.clone());
+            return Work::Manual(run.job_name.clone());
         }
         if run.request.is_some() {
             return Work::Backfill(run.scheduled_time);
         }
         // Only our controller can backfill.
-        if self.analysis.snapshot.cronjob.controller != Controller::Ours {
+        if self.analysis.snapshot.cronjob.controller != RunBy::Ours {
             return Work::Scheduled;
         }
         if let Some(last) = run.through {
@@ -272,7 +272,7 @@ impl Advisor<'_> {
     pub(super) fn resume_replaces_requested_run(&self, steps: &Steps<'_>) -> bool {
         // The other controllers replace only the Jobs that they have created.
         if self.analysis.cronjob.spec.policy != Policy::Replace
-            || self.analysis.snapshot.cronjob.controller != Controller::Ours
+            || self.analysis.snapshot.cronjob.controller != RunBy::Ours
         {
             return false;
         }
@@ -292,7 +292,7 @@ impl Advisor<'_> {
             self.analysis.plan.due_run()?
         };
         // The status can lag behind the Jobs.
-        let has_started = self.analysis.scheduled().any(|run| run.job.is_some() && run.covers(at));
+        let has_started = self.analysis.scheduled().any(|run| run.job_name.is_some() && run.covers(at));
         (!has_started).then_some(at)
     }
 
@@ -303,7 +303,7 @@ impl Advisor<'_> {
             MakeUp::UpTo(other) => advise(format!(
                 "Job {} would do its work, but keeps the template that it has and may never end. Ask explain again once \
                  that Job has ended or is deleted.",
-                other.job.as_deref().unwrap_or_default()
+                other.job_name.as_deref().unwrap_or_default()
             )),
             MakeUp::MayBeDone => advise(
                 "Its main container had finished, so the run may have done its work. Check that before you repeat it.",
@@ -353,7 +353,7 @@ impl Advisor<'_> {
     }
 
     fn describe_other_run(&self, other: &Run, run: &Run) -> String {
-        let job = format!("Job {} ({})", other.job.as_deref().unwrap_or_default(), other.outcome);
+        let job = format!("Job {} ({})", other.job_name.as_deref().unwrap_or_default(), other.outcome);
         if other == run {
             return format!("The run has not ended: {job}.");
         }
@@ -388,12 +388,12 @@ impl Advisor<'_> {
 
     /// Only the user knows whether a later manual run had the same variables, so that one is merely mentioned.
     fn describe_repetition(&self, repeat: &str, run: &Run) -> String {
-        let job = run.job.as_deref().unwrap_or_default();
+        let job = run.job_name.as_deref().unwrap_or_default();
         let mut text = format!("{repeat} the command that requested this run (Job {job}), unless that has been done.");
         let is_later_manual_run =
             |other: &&Run| other.scheduled_time > run.scheduled_time && self.analysis.is_manual(other);
         if let Some(later) = self.analysis.recorded.iter().find(is_later_manual_run)
-            && let Some(job) = &later.job
+            && let Some(job) = &later.job_name
         {
             text += &format!(" Job {job} ({}) has been requested since.", later.outcome);
         }

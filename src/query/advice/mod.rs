@@ -20,7 +20,7 @@ use crate::model::{
 };
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 use crate::query::runs::job_queue::queue_message;
-use crate::query::{Advice, Analysis, Controller, Explanation, Health, Run, RunOutcome, RunSource, text};
+use crate::query::{Advice, Analysis, Explanation, Health, Run, RunBy, RunOutcome, RunSource, text};
 
 const WITHOUT_POLICIES: &str = " --without-policies";
 
@@ -163,7 +163,7 @@ impl Advisor<'_> {
     fn has_time_limit(&self) -> bool {
         let template = self.analysis.cronjob.spec.template.spec_json.as_deref().unwrap_or_default();
         let has_max_duration = self.analysis.cronjob.policy().max_duration.is_some()
-            && self.analysis.snapshot.cronjob.controller == Controller::Ours;
+            && self.analysis.snapshot.cronjob.controller == RunBy::Ours;
         has_max_duration || names_value(template, "activeDeadlineSeconds")
     }
 
@@ -182,7 +182,7 @@ impl Advisor<'_> {
             return None;
         }
         let has_blocker = run.is_some_and(|run| run.blocked_by.is_some());
-        let is_guess = self.analysis.snapshot.cronjob.controller != Controller::Ours && !has_blocker;
+        let is_guess = self.analysis.snapshot.cronjob.controller != RunBy::Ours && !has_blocker;
         Some(match health {
             Health::Invalid => self.for_invalid(),
             Health::Paused if !self.needs_resume(health) => {
@@ -237,7 +237,7 @@ impl Advisor<'_> {
             self.analysis.command("trigger") + " --direct --force --dry-run=server",
         );
         let controller = match self.analysis.snapshot.cronjob.controller {
-            Controller::Ours => suggest("Check the controller", format!("doctor -n {}", key.namespace)),
+            RunBy::Ours => suggest("Check the controller", format!("doctor -n {}", key.namespace)),
             _ => advise("Check that the cluster's CronJob controller is running, and read its log for that time."),
         };
         match run.skip_reason() {
@@ -274,11 +274,11 @@ impl Advisor<'_> {
             }
             None if run.outcome == RunOutcome::Unknown => vec![advise(format!(
                 "Search your logs for {}. Higher Job history limits and a longer TTL keep more runs visible.",
-                run.job.as_deref().unwrap_or(&job)
+                run.job_name.as_deref().unwrap_or(&job)
             ))],
-            None if run.job.is_none() && (health == Health::Overdue || run.outcome == RunOutcome::Skipped) => {
+            None if run.job_name.is_none() && (health == Health::Overdue || run.outcome == RunOutcome::Skipped) => {
                 let mut advice = vec![controller, admission];
-                if run.outcome == RunOutcome::Waiting && self.analysis.snapshot.cronjob.controller == Controller::Ours {
+                if run.outcome == RunOutcome::Waiting && self.analysis.snapshot.cronjob.controller == RunBy::Ours {
                     advice.push(advise(SLOW_REQUESTS));
                 }
                 advice
@@ -302,7 +302,7 @@ impl Advisor<'_> {
     }
 
     fn for_queue(&self) -> Advice {
-        if self.analysis.snapshot.cronjob.controller == Controller::Ours {
+        if self.analysis.snapshot.cronjob.controller == RunBy::Ours {
             return advise(format!("Wait for its turn. To shorten the queue, spread the runs with {PREFIX}jitter."));
         }
         advise("Wait for its turn. To shorten the queue, adopt the CronJobs or spread their schedules.")
@@ -483,7 +483,7 @@ impl Advisor<'_> {
             return vec![advise(format!("The controller got no output from the log, because {}.", unread.why()))];
         }
         let cronjob = &self.analysis.snapshot.cronjob;
-        let is_ours = cronjob.controller == Controller::Ours;
+        let is_ours = cronjob.controller == RunBy::Ours;
         let mut advice = Vec::new();
         match cronjob.policy().keep_output {
             KeepOutput::No => return advice,

@@ -68,7 +68,7 @@ impl Advisor<'_> {
 
         // The advice on the explained run already says what to change, unless the CronJob has been corrected.
         let is_covered =
-            |stuck: &Run| explained.is_some_and(|run| run.job == stuck.job) && !self.has_old_template(stuck);
+            |stuck: &Run| explained.is_some_and(|run| run.job_name == stuck.job_name) && !self.has_old_template(stuck);
         let stuck = self.analysis.stuck_run().filter(|stuck| !is_covered(stuck));
         for run in blocker.into_iter().chain(stuck) {
             let Some(job) = self.analysis.snapshot.job_of(run) else { continue };

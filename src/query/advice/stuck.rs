@@ -15,7 +15,8 @@ impl Advisor<'_> {
             return Some(advice);
         }
         // An obstacle that still holds a container may be out of sight.
-        let stuck = self.analysis.assess().stuck.and_then(|stuck| stuck.job).filter(|stuck| stuck.job == run.job);
+        let stuck =
+            self.analysis.assess().stuck.and_then(|stuck| stuck.culprit).filter(|stuck| stuck.job_name == run.job_name);
         let held = stuck.and_then(|stuck| stuck.cause).filter(|cause| cause.held_container().is_some());
         let shown = run.cause.as_ref();
         let cause = if shown.is_some_and(|cause| cause.kind.is_obstacle()) { shown } else { held.as_ref().or(shown) }?;
@@ -57,7 +58,7 @@ impl Advisor<'_> {
 
     /// For the Jobs of `runs`, in each of which a container keeps crashing.
     pub(super) fn for_crash_loops(&self, runs: &[&Run]) -> Vec<Advice> {
-        let Some((oldest, name)) = runs.first().and_then(|run| Some((run, run.job.as_deref()?))) else {
+        let Some((oldest, name)) = runs.first().and_then(|run| Some((run, run.job_name.as_deref()?))) else {
             return Vec::new();
         };
         let mut advice = Vec::from_iter(self.remedy(oldest));

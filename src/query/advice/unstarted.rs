@@ -58,8 +58,8 @@ impl Advisor<'_> {
         let unrecorded = self.analysis.newest_unrecorded();
         let mut facts = self.analysis.facts(unrecorded.as_ref());
         facts.active.retain(|active| runs.contains(&active.run));
-        let stuck = assess(&facts).stuck?.job?;
-        runs.iter().copied().find(|run| run.job == stuck.job)
+        let stuck = assess(&facts).stuck?.culprit?;
+        runs.iter().copied().find(|run| run.job_name == stuck.job_name)
     }
 
     /// What keeps `run` from starting. `None` if it may only be slow.
@@ -72,7 +72,7 @@ impl Advisor<'_> {
 
     /// Whether the Job of `run` names an image or an object that is missing, and that the CronJob no longer names.
     pub(super) fn has_old_template(&self, run: &Run) -> bool {
-        let (Some(outdated), Some(job)) = (&self.analysis.evidence.outdated_jobs, &run.job) else { return false };
+        let (Some(outdated), Some(job)) = (&self.analysis.evidence.outdated_jobs, &run.job_name) else { return false };
         outdated.jobs.contains(job)
     }
 
@@ -160,7 +160,7 @@ impl Advisor<'_> {
     }
 
     fn delete_jobs(&self, runs: &[&Run]) -> String {
-        let names: Vec<&str> = runs.iter().filter_map(|run| run.job.as_deref()).collect();
+        let names: Vec<&str> = runs.iter().filter_map(|run| run.job_name.as_deref()).collect();
         self.kubectl("delete job", &names.join(" "))
     }
 }
@@ -168,7 +168,7 @@ impl Advisor<'_> {
 /// `Job NAME`, or the number of Jobs.
 pub(super) fn name_jobs(runs: &[&Run]) -> String {
     match runs {
-        [run] => format!("Job {}", run.job.as_deref().unwrap_or_default()),
+        [run] => format!("Job {}", run.job_name.as_deref().unwrap_or_default()),
         _ => format!("{} Jobs", runs.len()),
     }
 }

@@ -8,7 +8,7 @@ use crate::client::{Client, collection};
 use crate::diagnosis::{PodAttempt, StoredEvent};
 use crate::model::{ApiFailure, Flavor, JobObject, Uid, WallTime};
 use crate::query::runs::evidence::{is_slow_to_start, may_be_unstarted};
-use crate::query::{AsOf, Controller, CronJobRecord, CronJobSnapshot, Evidence};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, RunBy};
 use k8s_openapi::api::core::v1 as core;
 use kube::api::ListParams;
 use std::cmp::Reverse;
@@ -70,7 +70,7 @@ impl Evidence {
         let is_unstarted = |job: &JobObject| job.start_time.is_none() && is_slow_to_start(job, as_of.now);
         let cronjob = &snapshot.cronjob;
         let has_unstarted_job = snapshot.jobs.iter().flatten().any(|job| is_unstarted(job));
-        if cronjob.controller == Controller::Ours || !has_unstarted_job && !snapshot.may_be_rejected(as_of) {
+        if cronjob.controller == RunBy::Ours || !has_unstarted_job && !snapshot.may_be_rejected(as_of) {
             return;
         }
         let visit = |text: &str| {
@@ -122,7 +122,7 @@ impl Evidence {
             .await?;
         let mut evidence = Self::default();
         for job in jobs {
-            evidence.add_pods(&job.uid, pods.iter().filter(|pod| pod.job == job.uid).cloned().collect());
+            evidence.add_pods(&job.uid, pods.iter().filter(|pod| pod.job_uid == job.uid).cloned().collect());
         }
         Ok(evidence)
     }

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use crate::api::wire;
 use crate::client::{Client, CommandReporter, CommandScope, Purpose, Selection, find_leader, read_calendars};
 use crate::model::{ApiFailure, Flavor, JobObject, ObjectKey, Uid, WallTime};
-use crate::query::{Controller, CronJobRecord, CronJobSnapshot, NamespaceSnapshot};
+use crate::query::{CronJobRecord, CronJobSnapshot, NamespaceSnapshot, RunBy};
 
 /// With more namespaces than this, one cluster-wide list is cheaper than one list for each.
 const MOST_LISTS: usize = 8;
@@ -101,7 +101,7 @@ pub(crate) async fn add_leader(
     now: WallTime,
     snapshots: &mut [CronJobSnapshot],
 ) -> anyhow::Result<()> {
-    if snapshots.iter().any(|snapshot| snapshot.cronjob.controller == Controller::Ours) {
+    if snapshots.iter().any(|snapshot| snapshot.cronjob.controller == RunBy::Ours) {
         let leader = find_leader(client, scope, lease, now).await;
         if let (Some(_), Err(failure)) = (lease, &leader) {
             bail!("--lease: {failure}");

@@ -9,7 +9,7 @@ use super::recorded;
 use crate::client::Leader;
 use crate::model::{Adoption, History, JobObject, Lapse, Outstanding, StoredHistory, WallTime};
 use crate::plan::{Budget, Calendar, CronJobObject, InvalidSchedule, PendingRuns, Plan, RunId, fingerprint};
-use crate::query::{Controller, CronJobRecord, Evidence, Neighbours, Run, RunOutcome};
+use crate::query::{CronJobRecord, Evidence, Neighbours, Run, RunBy, RunOutcome};
 use crate::schedule::Zone;
 
 /// The time at which a query is evaluated.
@@ -42,7 +42,7 @@ impl CronJobSnapshot {
 
     /// Whether another controller runs it, and ours has recorded its runs.
     pub(crate) fn is_observed(&self) -> bool {
-        self.cronjob.controller == Controller::Other && self.cronjob.history.get().scheduling.observed.is_some()
+        self.cronjob.controller == RunBy::Other && self.cronjob.history.get().scheduling.observed.is_some()
     }
 
     /// Whether it is adopted although no Lease of the controller was found.
@@ -52,7 +52,7 @@ impl CronJobSnapshot {
 
     /// The CronJob's plan. If another controller runs it, that ignores our policy annotations, and so does the plan.
     pub(crate) fn plan(&self, as_of: AsOf) -> Plan {
-        let policy = if self.cronjob.controller == Controller::Other { None } else { self.cronjob.policy.clone() };
+        let policy = if self.cronjob.controller == RunBy::Other { None } else { self.cronjob.policy.clone() };
         let cronjob = Arc::new(CronJobObject { policy, ..self.with_assumed_cutoff(as_of.now).into_owned() });
         let mut plan = Plan::of(cronjob, self.calendar_of_controller(), as_of.local, as_of.now);
         if let Some(broken) = self.broken_chain() {
@@ -87,13 +87,13 @@ impl CronJobSnapshot {
 
     /// Whether `spec.startingDeadlineSeconds: 0` keeps the built-in controller from starting any run.
     pub(crate) fn has_zero_deadline(&self) -> bool {
-        self.cronjob.has_zero_deadline() && self.cronjob.controller != Controller::Ours
+        self.cronjob.has_zero_deadline() && self.cronjob.controller != RunBy::Ours
     }
 
     /// Why its adoption has stopped working, if it has.
     pub(in crate::query) fn lapse(&self) -> Option<Lapse> {
         let cronjob = &self.cronjob;
-        if cronjob.controller == Controller::Ours {
+        if cronjob.controller == RunBy::Ours {
             // A command takes every adopted CronJob for ours, and learns from the Lease that the leader only observes.
             let only_observes =
                 matches!(self.leader, Some(Leader::Observer { .. })) && self.no_leader_since().is_some();
@@ -111,7 +111,7 @@ impl CronJobSnapshot {
 
     /// The Job of `run`, if it still exists.
     pub(in crate::query) fn job_of(&self, run: &Run) -> Option<&Arc<JobObject>> {
-        self.job(run.job.as_deref()?)
+        self.job(run.job_name.as_deref()?)
     }
 }
 

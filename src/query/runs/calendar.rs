@@ -52,7 +52,7 @@ impl Analysis<'_> {
         if pending_runs.exclusion(at).is_some() {
             return None;
         }
-        let later_job = self.scheduled().rfind(|later| later.job.is_some() && later.scheduled_time > at);
+        let later_job = self.scheduled().rfind(|later| later.job_name.is_some() && later.scheduled_time > at);
         calendar.only_freeze_within(start, earlier_of(self.now, later_job.map(Run::created)), self.zone)
     }
 }

@@ -10,7 +10,7 @@ use super::recorded;
 use crate::diagnosis::{JobFindings, LogEnd, PodAttempt, StoredEvent, diagnose};
 use crate::health::{Queues, STRANDED_AFTER};
 use crate::model::{Finish, Health, JobObject, JobState, Policy, Uid, WallTime};
-use crate::query::{AsOf, Controller, CronJobSnapshot};
+use crate::query::{AsOf, CronJobSnapshot, RunBy};
 
 /// Most Pods are ready within this time. Younger Jobs are not examined, so that few Pods are read during a burst.
 const READY_WITHIN: TimeDelta = TimeDelta::seconds(10);
@@ -140,7 +140,7 @@ impl CronJobSnapshot {
     pub(in crate::query) fn may_be_rejected(&self, as_of: AsOf) -> bool {
         let cronjob = &self.cronjob;
         let is_forbidden = cronjob.spec.policy == Policy::Forbid && !cronjob.status.active.is_empty();
-        if cronjob.controller == Controller::Ours || cronjob.spec.suspend || is_forbidden {
+        if cronjob.controller == RunBy::Ours || cronjob.spec.suspend || is_forbidden {
             return false;
         }
         let plan = self.plan(as_of);
@@ -182,7 +182,7 @@ impl CronJobSnapshot {
 
     /// What a command assumes: the controller that runs a CronJob also runs its Jobs, or else stores them as stuck.
     pub(in crate::query) fn seems_run_by_us(&self, job: &JobObject) -> bool {
-        self.cronjob.controller == Controller::Ours && self.cronjob.history.get().stuck(&job.key.name).is_none()
+        self.cronjob.controller == RunBy::Ours && self.cronjob.history.get().stuck(&job.key.name).is_none()
     }
 
     /// The oldest Job whose Pods may show that no controller runs it.

@@ -10,7 +10,7 @@ use super::analysis::Analysis;
 use super::job_queue;
 use crate::model::{LONGEST_ADMISSION, Reason, SkipCause, WallTime, earlier_of, later_of};
 use crate::plan::{PendingRuns, RunHold};
-use crate::query::{AsOf, Controller, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, text};
+use crate::query::{AsOf, CronJobSnapshot, Evidence, Run, RunBy, RunOutcome, RunSource, text};
 
 /// How many scheduled times are examined between two recorded runs.
 pub(crate) const LONGEST_GAP: usize = 1500;
@@ -130,7 +130,7 @@ impl Analysis<'_> {
 
     /// Infers the run of the scheduled time `at`, of which there is no record.
     pub(crate) fn infer(&self, pending_runs: &PendingRuns, at: WallTime) -> Run {
-        let has_later_job = self.scheduled().any(|run| run.job.is_some() && run.scheduled_time > at);
+        let has_later_job = self.scheduled().any(|run| run.job_name.is_some() && run.scheduled_time > at);
         let (outcome, no_start) = if pending_runs.start_time(at) > self.now {
             (RunOutcome::Upcoming, self.configured(pending_runs, at))
         } else if has_later_job || self.has_left_history(at) {
@@ -170,7 +170,7 @@ impl Analysis<'_> {
     /// succeed.
     fn may_be_in_admission(&self, pending_runs: &PendingRuns, at: WallTime) -> bool {
         let since_deadline = pending_runs.deadline_of(at).map(|deadline| self.now - deadline);
-        self.snapshot.cronjob.controller != Controller::Ours
+        self.snapshot.cronjob.controller != RunBy::Ours
             && pending_runs.newest() == Some(at)
             && since_deadline.is_some_and(|time| (TimeDelta::zero()..LONGEST_ADMISSION).contains(&time))
     }
@@ -223,7 +223,7 @@ impl Analysis<'_> {
                 Some("It has left the run history, which keeps the last 10 entries and the last failure")
             }
             RunOutcome::Unknown => Some("No record remains; it may have run and its Job been deleted"),
-            RunOutcome::Waiting if self.snapshot.cronjob.controller == Controller::Ours => Some(
+            RunOutcome::Waiting if self.snapshot.cronjob.controller == RunBy::Ours => Some(
                 "No Job has been created yet. No policy holds the run, so the request may be queued or waiting for \
                  the API server",
             ),
@@ -289,12 +289,12 @@ impl Analysis<'_> {
     /// The concurrency limit as a cause, if the same Jobs exhausted it all the time from `from` to `to`.
     pub(in crate::query) fn at_capacity(&self, from: WallTime, to: WallTime) -> Option<SkipCause> {
         let active = self.recorded.iter().rev().filter(|run| self.was_active_throughout(run, from, to));
-        self.plan.blocker(active.filter_map(|run| run.job.as_deref()))
+        self.plan.blocker(active.filter_map(|run| run.job_name.as_deref()))
     }
 
     /// Whether `run` counted against the concurrency limit all the time from `from` to `to`.
     fn was_active_throughout(&self, run: &Run, from: WallTime, to: WallTime) -> bool {
-        let is_listed = || self.cronjob.status.active.iter().any(|job| Some(&*job.name) == run.job.as_deref());
+        let is_listed = || self.cronjob.status.active.iter().any(|job| Some(&*job.name) == run.job_name.as_deref());
         match run.outcome {
             // A Job that timed out stays in `status.active` until its Pods have ended.
             RunOutcome::Running | RunOutcome::TimedOut if is_listed() => run.created() <= from || to == self.now,
@@ -319,7 +319,7 @@ impl Analysis<'_> {
         let name = crate::model::job_name(&self.cronjob.key.name, at);
         if let Some(blocked) = &history.scheduling.blocked
             && blocked.cause.reason == Reason::NameTaken
-            && blocked.cause.job.as_deref() == Some(name.as_str())
+            && blocked.cause.job_name.as_deref() == Some(name.as_str())
         {
             return Some(NoStart::new(blocked.cause.clone(), None, RunSource::History));
         }

@@ -6,7 +6,7 @@ use chrono::TimeDelta;
 use super::analysis::Analysis;
 use crate::health::{GRACE, QUEUE_SHOWN_AFTER, Queued, STARTUP, Stage};
 use crate::model::{Flavor, JobObject, JobState, WallTime, later_of};
-use crate::query::{Controller, CronJobRecord, Evidence, PodStage, Run, RunOutcome};
+use crate::query::{CronJobRecord, Evidence, PodStage, Run, RunBy, RunOutcome};
 
 pub(in crate::query) const FOR_JOB: &str =
     "The run waits in the built-in CronJob controller's queue, behind other runs that were due no later";
@@ -53,8 +53,8 @@ fn for_pod(cronjob: &CronJobRecord, job: &JobObject, evidence: &Evidence) -> Opt
     let moved = evidence.queues.last_move(Stage::Jobs(cronjob.flavor), created);
     // Our Job controller serves namespaces in turn, and not the oldest Job first.
     let (until, message) = match (is_run_by_us, cronjob.controller) {
-        (Some(true), _) | (None, Controller::Ours) => (created.checked_add_signed(LONGEST_WAIT)?, FOR_TURN),
-        (Some(false), Controller::Ours) => (later_of(created, moved).checked_add_signed(STARTUP)?, FOR_POD),
+        (Some(true), _) | (None, RunBy::Ours) => (created.checked_add_signed(LONGEST_WAIT)?, FOR_TURN),
+        (Some(false), RunBy::Ours) => (later_of(created, moved).checked_add_signed(STARTUP)?, FOR_POD),
         _ => (moved?.checked_add_signed(STARTUP)?, FOR_POD),
     };
     Some(Queued { shown_from: created + QUEUE_SHOWN_AFTER, until, message })
@@ -80,7 +80,7 @@ impl Analysis<'_> {
     /// other reason.
     pub(in crate::query) fn queue_moved(&self, run: &Run) -> Option<WallTime> {
         let cronjob = &self.snapshot.cronjob;
-        if cronjob.controller == Controller::Ours || run.outcome != RunOutcome::Waiting || run.reason.is_some() {
+        if cronjob.controller == RunBy::Ours || run.outcome != RunOutcome::Waiting || run.reason.is_some() {
             return None;
         }
         // The CronJob has been in the queue since the first run that it lacks.

@@ -10,7 +10,7 @@ impl CronJobSnapshot {
     }
 
     pub(crate) fn job_span(&self, run: &Run) -> Option<JobSpan> {
-        let name = run.job.clone()?;
+        let name = run.job_name.clone()?;
         let pod_prefix_len = pod_prefix(&self.cronjob.spec.template, &name).len();
         Some(JobSpan { name, pod_prefix_len, created: run.created(), ended: run.ended() })
     }

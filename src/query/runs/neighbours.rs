@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::model::{Diagnosis, Flavor, ObjectKey, Reason, WallTime};
 use crate::plan::{BrokenChain, Pool, cycle_through, upstream_apis};
-use crate::query::{Controller, CronJobSnapshot};
+use crate::query::{CronJobSnapshot, RunBy};
 
 /// Where a [`CronJobSnapshot`] finds other CronJobs. The snapshots that it returns have no `neighbours` themselves.
 pub(crate) trait Neighbours: Debug + Send + Sync {
@@ -34,7 +34,7 @@ pub(crate) struct PoolState {
 /// A Job that holds a slot.
 #[derive(Debug)]
 pub(crate) struct Holder {
-    pub(crate) job: Arc<str>,
+    pub(crate) job_name: Arc<str>,
     pub(crate) cronjob: Arc<str>,
     pub(crate) flavor: Flavor,
     /// What keeps it from making progress.
@@ -133,7 +133,7 @@ impl CronJobSnapshot {
 
     /// Whether it has `pool` or `after`, and its controller may apply them.
     pub(crate) fn is_coordinated(&self) -> bool {
-        self.cronjob.controller != Controller::Other && self.cronjob.is_coordinated()
+        self.cronjob.controller != RunBy::Other && self.cronjob.is_coordinated()
     }
 
     /// The names of its upstreams.
@@ -170,7 +170,7 @@ impl CronJobSnapshot {
             };
             let stuck = self.cronjob.history.get().stuck(&job.key.name);
             let holder = Holder {
-                job: job.key.name.clone(),
+                job_name: job.key.name.clone(),
                 cronjob: self.cronjob.key.name.clone(),
                 flavor: self.cronjob.flavor,
                 stuck: stuck.and_then(|stuck| stuck.cause.clone()),
@@ -201,9 +201,7 @@ impl CronJobSnapshot {
         for name in self.after() {
             match self.upstream(neighbours, name) {
                 None if neighbours.is_complete() => return Some(BrokenChain::Missing(name.clone())),
-                Some(upstream)
-                    if is_held && upstream.cronjob.controller != Controller::Ours && !upstream.is_observed() =>
-                {
+                Some(upstream) if is_held && upstream.cronjob.controller != RunBy::Ours && !upstream.is_observed() => {
                     return Some(BrokenChain::Unobserved(name.clone()));
                 }
                 _ => {}

@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 
 use super::analysis::Analysis;
 use crate::model::{ALL_TIME, MAX_OUTSTANDING, Outstanding, WallTime};
-use crate::query::{AsOf, Controller, CronJobSnapshot, Evidence, Run, RunOutcome, RunSource, text};
+use crate::query::{AsOf, CronJobSnapshot, Evidence, Run, RunBy, RunOutcome, RunSource, text};
 
 /// The outstanding times of a CronJob, as `-o json` prints them.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ impl CronJobSnapshot {
 
 impl Analysis<'_> {
     pub(in crate::query) fn is_ours(&self) -> bool {
-        self.snapshot.cronjob.controller == Controller::Ours
+        self.snapshot.cronjob.controller == RunBy::Ours
     }
 
     /// Whether each scheduled time has work of its own, which a later run does not do. Only our controller can backfill.

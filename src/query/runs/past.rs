@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::analysis::Analysis;
 use crate::model::{Day, DayCounts, Days, StoredHistory, WallTime};
-use crate::query::{Controller, RunOutcome, RunSource, text};
+use crate::query::{RunBy, RunOutcome, RunSource, text};
 
 /// The outcomes of the runs in some period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -110,7 +110,7 @@ impl Analysis<'_> {
     /// limits.
     pub(in crate::query) fn past_days(&self) -> Option<PastDays> {
         let StoredHistory::Valid(history) = &self.cronjob.history else { return None };
-        if self.snapshot.cronjob.controller == Controller::Other && !self.snapshot.is_observed() {
+        if self.snapshot.cronjob.controller == RunBy::Other && !self.snapshot.is_observed() {
             return None;
         }
         let mut stored = history.log.days.clone();

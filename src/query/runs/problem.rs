@@ -32,7 +32,7 @@ impl Analysis<'_> {
     pub(in crate::query) fn problem(&self, reason: &HealthReason) -> Problem {
         let cronjob = self.snapshot.cronjob.clone();
         let own_run = self.recorded.iter().find(|run| run.is(&reason.run)).filter(|_| reason.lapse.is_none());
-        let run = reason.job.as_deref().or_else(|| self.blocker_of(own_run?));
+        let run = reason.culprit.as_deref().or_else(|| self.blocker_of(own_run?));
         let run_with_output = run.filter(|_| cronjob.policy().keep_output != KeepOutput::No);
         Problem {
             cronjob,

@@ -42,7 +42,7 @@ pub(in crate::query) fn runs(snapshot: &CronJobSnapshot, now: WallTime, evidence
     for run in candidates {
         // Users reuse the names of Jobs that they have deleted, so a Job created by hand is identified by its time too.
         let created = (run.request.as_deref() == Some(MANUAL)).then_some(run.scheduled_time);
-        by_job.entry((run.job.clone(), created)).or_insert(run);
+        by_job.entry((run.job_name.clone(), created)).or_insert(run);
     }
     // `last_miss` has left the history's entries, so it is not corrected if its run starts after all.
     let has_started =
@@ -51,10 +51,10 @@ pub(in crate::query) fn runs(snapshot: &CronJobSnapshot, now: WallTime, evidence
     let mut runs: Vec<_> = by_job.into_values().chain(skips.map(|runs| of_skips(history, runs))).collect();
     runs.sort_by_key(|run| Reverse((run.scheduled_time, run.created())));
     for log in &evidence.logs {
-        if let Some(run) = runs.iter_mut().find(|run| run.job.as_ref() == Some(&log.container.job))
+        if let Some(run) = runs.iter_mut().find(|run| run.job_name.as_ref() == Some(&log.container.job_name))
             && let Some(cause) = &mut run.cause
         {
-            log.add_to(&log.container.job, cause);
+            log.add_to(&log.container.job_name, cause);
         }
     }
     runs
@@ -63,7 +63,7 @@ pub(in crate::query) fn runs(snapshot: &CronJobSnapshot, now: WallTime, evidence
 impl CronJobSnapshot {
     /// The entry in the run history of the newest run whose Job is named `job`.
     pub(crate) fn history_entry_of(&self, job: &str, now: WallTime) -> Option<&FinishedRun> {
-        let run = runs(self, now, &Evidence::default()).into_iter().find(|run| run.job.as_deref() == Some(job))?;
+        let run = runs(self, now, &Evidence::default()).into_iter().find(|run| run.job_name.as_deref() == Some(job))?;
         entry_of(self.cronjob.history.get(), &run.key())
     }
 }
@@ -76,7 +76,7 @@ fn entry_of<'a>(history: &'a History, key: &RunKey) -> Option<&'a FinishedRun> {
 pub(in crate::query) fn stored_output<'a>(history: &'a History, run: &Run) -> Option<&'a str> {
     let cause = match entry_of(history, &run.key()) {
         Some(entry) => &entry.cause,
-        None => &history.stuck(run.job.as_deref()?)?.cause,
+        None => &history.stuck(run.job_name.as_deref()?)?.cause,
     };
     cause.as_ref()?.termination_message.as_deref()
 }
@@ -97,8 +97,9 @@ pub(crate) fn scheduled_time(cronjob: &CronJobRecord, job: &JobObject) -> Option
 pub(crate) fn is_created_again(history: &History, at: WallTime, job: &JobObject) -> bool {
     let mut entries =
         history.finished().chain(&history.log.last_failure).filter(|run| run.request.is_none() && run.at == at);
-    let is_recorded_as_manual =
-        || history.finished().any(|run| run.job.as_ref() == Some(&job.key.name) && Some(run.at) == job.creation_time);
+    let is_recorded_as_manual = || {
+        history.finished().any(|run| run.job_name.as_ref() == Some(&job.key.name) && Some(run.at) == job.creation_time)
+    };
     entries.any(|run| run.end().is_some_and(|end| Some(end) < job.creation_time)) || is_recorded_as_manual()
 }
 
@@ -126,7 +127,7 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
         None => (RunOutcome::Running, FinishedRun::new(at, JobResult::Unknown, job.creation_time, Some(now))),
     };
     let history = cronjob.history.get();
-    let key = RunKey { at, request: request.clone(), job: request.as_ref().map(|_| job.key.name.clone()) };
+    let key = RunKey { at, request: request.clone(), job_name: request.as_ref().map(|_| job.key.name.clone()) };
     let entry = entry_of(history, &key);
     let stored_cause = entry.and_then(|run| run.cause.as_deref());
     let JobFindings { cause: live_cause, survived_failure, warning, started, .. } = evidence.findings(job, now);
@@ -160,7 +161,7 @@ fn of_job(cronjob: &CronJobRecord, job: &JobObject, now: WallTime, evidence: &Ev
             && is_before_start(job, cause.as_ref(), evidence),
         start_seconds: entry.and_then(|run| run.start_s).or(seconds_between(job.creation_time, started)),
         cause,
-        job: Some(job.key.name.clone()),
+        job_name: Some(job.key.name.clone()),
         request,
         reason,
         message: text::sentences([description, note]),
@@ -276,7 +277,7 @@ fn name_of(snapshot: &CronJobSnapshot, run: &RunId) -> String {
 
 /// The run of an entry in the run history.
 fn of_entry(snapshot: &CronJobSnapshot, run: &FinishedRun) -> Run {
-    let job: Arc<str> = match &run.job {
+    let job: Arc<str> = match &run.job_name {
         Some(name) => name.clone(),
         None => name_of(snapshot, &RunId::of_finished(run, snapshot.cronjob.history.get())).into(),
     };
@@ -305,7 +306,7 @@ fn of_entry(snapshot: &CronJobSnapshot, run: &FinishedRun) -> Run {
         Removal::Unfinished | Removal::Unseen => cause.and_then(|cause| cause.job_reason.as_deref()),
     };
     Run {
-        job: Some(job),
+        job_name: Some(job),
         request: run.request.clone(),
         reason: reason.map(str::to_owned),
         message,
@@ -353,7 +354,7 @@ fn of_events<'a>(cronjob: &'a CronJobRecord, evidence: &'a Evidence) -> impl Ite
             "Failed" => RunOutcome::Failed,
             _ => return None,
         };
-        Some(Run { job: Some(name.into()), ..Run::new(time_in_name(cronjob, name)?, outcome, RunSource::Event) })
+        Some(Run { job_name: Some(name.into()), ..Run::new(time_in_name(cronjob, name)?, outcome, RunSource::Event) })
     })
 }
 
@@ -383,7 +384,7 @@ fn assumed_running(history: &History, at: WallTime, job: &str, message: &str) ->
         None => message.to_owned(),
     };
     Run {
-        job: Some(job.into()),
+        job_name: Some(job.into()),
         message: Some(message),
         cause,
         ..Run::new(at, RunOutcome::Running, RunSource::Inferred)
@@ -404,7 +405,7 @@ fn last_scheduled(snapshot: &CronJobSnapshot) -> Option<Run> {
         (RunOutcome::Unknown, "It started, but the status shows no success for it; it may have failed")
     };
     Some(Run {
-        job: Some(job_name(&snapshot.cronjob.key.name, at).into()),
+        job_name: Some(job_name(&snapshot.cronjob.key.name, at).into()),
         message: Some(message.to_owned()),
         ..Run::new(at, outcome, RunSource::Inferred)
     })

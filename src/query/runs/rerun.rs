@@ -116,7 +116,7 @@ impl Analysis<'_> {
         // A request starts even during a pause, so it comes before the reasons that advise a run later.
         if let Some(request) = self.cronjob.open_manual_requests().next() {
             Some(Hindrance::Requested(request.id.clone()))
-        } else if reason.job.as_deref().is_some_and(Run::may_have_done_work) {
+        } else if reason.culprit.as_deref().is_some_and(Run::may_have_done_work) {
             Some(Hindrance::MayBeDone)
         } else if self.needs_every_time() && self.reported_outstanding().is_some() {
             Some(self.hindrance_of_outstanding())

@@ -18,13 +18,13 @@ impl Analysis<'_> {
         if !is_about_present || explained.outcome.is_failure() {
             return None;
         }
-        self.stuck_run().filter(|stuck| stuck.job != explained.job).cloned()
+        self.stuck_run().filter(|stuck| stuck.job_name != explained.job_name).cloned()
     }
 
     /// The active run that keeps `run` from starting.
     pub(crate) fn blocker_of(&self, run: &Run) -> Option<&Run> {
         let name = run.blocked_by.as_ref()?;
-        self.recorded.iter().find(|other| other.outcome == RunOutcome::Running && other.job.as_ref() == Some(name))
+        self.recorded.iter().find(|other| other.outcome == RunOutcome::Running && other.job_name.as_ref() == Some(name))
     }
 
     /// The run to explain for the period from `from` to `to`, if the period has any.
@@ -191,7 +191,7 @@ impl Analysis<'_> {
 
     /// The active run whose Job is reported as stuck.
     pub(in crate::query) fn stuck_run(&self) -> Option<&Run> {
-        let stuck = self.assess().stuck?.job?;
-        self.running().find(|run| run.job == stuck.job)
+        let stuck = self.assess().stuck?.culprit?;
+        self.running().find(|run| run.job_name == stuck.job_name)
     }
 }

@@ -10,7 +10,7 @@ use crate::api::wire;
 use crate::diagnosis::Retry;
 use crate::health::{Active, Assessment, Facts, assess};
 use crate::model::{Health, JobObject, WallTime, best_line};
-use crate::query::{AsOf, Controller, CronJobSnapshot, CronJobSummary, Evidence, OutstandingTimes, Run, RunOutcome};
+use crate::query::{AsOf, CronJobSnapshot, CronJobSummary, Evidence, OutstandingTimes, Run, RunBy, RunOutcome};
 
 impl CronJobSnapshot {
     pub(crate) fn summary(&self, as_of: AsOf, evidence: &Evidence) -> CronJobSummary {
@@ -73,7 +73,7 @@ impl Analysis<'_> {
         let runs = unrecorded.into_iter().chain(&self.recorded).filter(|run| !run.is_skipped_by_user());
         let newest = runs.rev().max_by_key(|run| run.last_time())?;
         match assessment.reasons().find(|reason| reason.is_after_success) {
-            Some(late_failure) if newest.outcome == RunOutcome::Succeeded => late_failure.job.as_deref(),
+            Some(late_failure) if newest.outcome == RunOutcome::Succeeded => late_failure.culprit.as_deref(),
             _ => Some(newest),
         }
     }
@@ -89,7 +89,8 @@ impl Analysis<'_> {
         if !assessment.health().is_unhealthy() {
             return None;
         }
-        let mut runs = assessment.shown.iter().chain(assessment.reasons()).filter_map(|reason| reason.job.as_deref());
+        let mut runs =
+            assessment.shown.iter().chain(assessment.reasons()).filter_map(|reason| reason.culprit.as_deref());
         let output = runs.find_map(|run| recorded::stored_output(self.history(), run))?;
         best_line(output, ERROR_LINE_BYTES)
     }
@@ -105,7 +106,7 @@ impl Analysis<'_> {
         let unfinished: FxHashMap<_, _> =
             jobs().filter(|job| job.finish.is_none()).map(|job| (&job.key.name, job)).collect();
         let active = self.running().map(|run| {
-            let job = run.job.as_ref().and_then(|name| unfinished.get(name).copied());
+            let job = run.job_name.as_ref().and_then(|name| unfinished.get(name).copied());
             self.active_run(run, job)
         });
         Facts {
@@ -118,7 +119,7 @@ impl Analysis<'_> {
             queue_moved: unrecorded.and_then(|run| self.queue_moved(run)),
             succeeded: self.history().succeeded_with(jobs()),
             outstanding: &self.outstanding,
-            is_ours: snapshot.cronjob.controller == Controller::Ours,
+            is_ours: snapshot.cronjob.controller == RunBy::Ours,
             is_observed: snapshot.is_observed(),
             has_other_times: self.has_other_times(),
             has_zero_deadline: snapshot.has_zero_deadline(),

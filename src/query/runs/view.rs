@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::client::Controller;
+use crate::client::RunBy;
 use crate::diagnosis::Retry;
 use crate::health::{Run, display_as_serialized};
 use crate::model::{Health, WallTime};
@@ -20,7 +20,7 @@ pub(crate) struct CronJobSummary {
     pub(crate) name: Arc<str>,
     pub(crate) schedule: String,
     pub(crate) time_zone: String,
-    pub(crate) controller: Controller,
+    pub(crate) controller: RunBy,
     /// Whether another controller runs it, and this one has recorded its runs.
     pub(crate) observed: bool,
     #[serde(serialize_with = "serialize_health")]
@@ -109,4 +109,4 @@ fn serialize_health<S: serde::Serializer>(health: &Health, serializer: S) -> Res
     serializer.serialize_str(health.as_str())
 }
 
-display_as_serialized!(Controller);
+display_as_serialized!(RunBy);

@@ -111,7 +111,7 @@ impl CronJobSnapshot {
             None => String::new(),
         };
         let mut text = format!("waits for a slot in pool {} (limit {limit}{position})", key.name);
-        let jobs: Vec<&str> = holders.iter().take(NAMED).map(|holder| &*holder.job).collect();
+        let jobs: Vec<&str> = holders.iter().take(NAMED).map(|holder| &*holder.job_name).collect();
         match holders.len() {
             0 => {}
             1 => text += &format!(", held by Job {}", jobs[0]),
@@ -122,7 +122,7 @@ impl CronJobSnapshot {
             && let Some(first) = holders.first()
             && let Some(cause) = &first.stuck
         {
-            text += &format!(". Job {} is stuck: {cause}", first.job);
+            text += &format!(". Job {} is stuck: {cause}", first.job_name);
             return Some(Root::problem(text, cause.kind.as_str()));
         }
         Some(Root::harmless(text))
@@ -153,7 +153,7 @@ impl Analysis<'_> {
         if pool.holders.len() < pool.limit as usize {
             return None;
         }
-        Some(SkipCause::with_job(Reason::Pool, Some(pool.holders.first()?.job.clone())))
+        Some(SkipCause::with_job(Reason::Pool, Some(pool.holders.first()?.job_name.clone())))
     }
 
     pub(in crate::query) fn pool(&self) -> Option<&PoolState> {
@@ -288,7 +288,7 @@ impl Analysis<'_> {
         if run.outcome != RunOutcome::Waiting || run.reason.is_some() {
             return None;
         }
-        self.snapshot.upstream_obstacle(neighbours, at, self.as_of())?.job
+        self.snapshot.upstream_obstacle(neighbours, at, self.as_of())?.job_name
     }
 
     /// For an `upstream` that has no run for the time `needed`: the problem, if its next run comes too late for our run

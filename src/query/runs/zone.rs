@@ -10,7 +10,7 @@ use super::analysis::Analysis;
 use crate::api::rfc3339;
 use crate::model::WallTime;
 use crate::plan::{Times, fingerprint, source, stable_hash, times_of};
-use crate::query::{AsOf, Controller, CronJobRecord, CronJobSnapshot, Run};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Run, RunBy};
 use crate::schedule::{TZDB_VERSION, Zone};
 
 /// No two time zones differ by more than this.
@@ -35,7 +35,7 @@ impl CronJobRecord {
     /// Why adoption would move its runs, if its last run shows that the built-in controller has another zone than
     /// `local`, which is that of our controller.
     pub(crate) fn zone_obstacle(&self, local: Zone) -> Option<String> {
-        if self.names_time_zone() || self.controller == Controller::Ours {
+        if self.names_time_zone() || self.controller == RunBy::Ours {
             return None;
         }
         let last_run = self.status.last_schedule_time?;
@@ -90,11 +90,11 @@ impl Analysis<'_> {
     /// The newest scheduled run with a Job, if another controller has started it and the schedule does not include its
     /// time. An unnoticed edit of the schedule has the same effect as a wrong zone.
     fn off_schedule_run(&self) -> Option<&Run> {
-        if self.snapshot.cronjob.controller != Controller::Other {
+        if self.snapshot.cronjob.controller != RunBy::Other {
             return None;
         }
         let pending_runs = self.pending_runs.as_ref().ok()?;
-        let run = self.scheduled().find(|run| run.job.is_some())?;
+        let run = self.scheduled().find(|run| run.job_name.is_some())?;
         contradicts(pending_runs.times(), self.zone, run.scheduled_time, self.history().edited_at()).then_some(run)
     }
 
@@ -122,7 +122,7 @@ impl Analysis<'_> {
             "Job {} was scheduled an hour {direction} than the schedule says in {}. Unless the schedule was edited \
              since, the time zone data of the cluster's CronJob controller may differ from that of cronjob-controller \
              (tzdb {TZDB_VERSION}). Update the one with the older data.",
-            run.job.as_ref()?,
+            run.job_name.as_ref()?,
             self.zone.name()
         ))
     }

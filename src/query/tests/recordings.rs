@@ -54,7 +54,7 @@ impl Replay {
                 ));
                 self.objects.insert(pod.pod.clone(), object.clone());
                 match is_gone {
-                    true => self.former.entry(pod.job.clone()).or_default().remember(pod),
+                    true => self.former.entry(pod.job_uid.clone()).or_default().remember(pod),
                     false => _ = self.pods.insert(pod.pod.clone(), pod),
                 }
             }
@@ -73,7 +73,7 @@ impl Replay {
         let is_own = |job: &JobObject| job.controller.as_ref().is_some_and(|owner| owner.uid == record.uid);
         let (job, is_gone) = self.jobs.values().find(|(job, _)| is_own(job)).unwrap();
         let mut evidence = Evidence::default();
-        let current = self.pods.values().filter(|pod| pod.job == job.uid).cloned().collect();
+        let current = self.pods.values().filter(|pod| pod.job_uid == job.uid).cloned().collect();
         evidence.add_pods(&job.uid, self.former.get(&job.uid).cloned().unwrap_or_default().with(current));
         evidence.add_events(self.events.values().cloned().collect());
         let snapshot = CronJobSnapshot {

@@ -80,8 +80,9 @@ fn find_problems(inputs: &Inputs<'_>, drafts: &Drafts<'_>) -> Vec<(&'static str,
         }
     }
     let obstacle = match can_store_history(inputs, drafts.memory) {
-        true => (at_capacity(inputs, &drafts.status).and_then(|cause| Some(format!("Job {} is active", cause.job?))))
-            .or_else(|| request_obstacle(inputs, drafts)),
+        true => (at_capacity(inputs, &drafts.status)
+            .and_then(|cause| Some(format!("Job {} is active", cause.job_name?))))
+        .or_else(|| request_obstacle(inputs, drafts)),
         false => Some("it needs the run history, which is turned off or cannot be stored".to_owned()),
     };
     let waiting = policy.requests.iter().filter(|request| history.progress(&request.id).is_none());

@@ -14,7 +14,7 @@ use cronjob_controller::latest::Latest;
 use cronjob_controller::sandbox::Sandbox;
 use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::service::{Disconnected, SandboxService};
-use cronjob_controller::telemetry::{Health, Registry, health_router};
+use cronjob_controller::telemetry::{Probes, Registry, health_router};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, unfold};
 use futures::{StreamExt, TryStreamExt};
@@ -159,7 +159,7 @@ pub(crate) fn holder(sandbox: &Sandbox) -> String {
 pub(crate) struct Replica {
     pub(crate) identity: String,
     pub(crate) leadership: Leadership,
-    health: Health,
+    health: Probes,
     registry: Registry,
     partition: Latest<bool>,
     lags: [Latest<Duration>; 2],

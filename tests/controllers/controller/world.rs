@@ -17,7 +17,7 @@ use cronjob_controller::sandbox::resources::{Resource, find};
 use cronjob_controller::sandbox::runner::RunnerOptions;
 use cronjob_controller::sandbox::service::{Disconnected, SandboxService};
 use cronjob_controller::sandbox::{self, Sandbox};
-use cronjob_controller::telemetry::{Exposition, Health, Registry, health_router};
+use cronjob_controller::telemetry::{Exposition, Probes, Registry, health_router};
 use futures::future::BoxFuture;
 use futures::stream::unfold;
 use http::{Method, Request, Response};
@@ -187,7 +187,7 @@ struct Running {
     line: CancellationToken,
     silent: Latest<Silent>,
     registry: Registry,
-    health: Health,
+    health: Probes,
     stop: CancellationToken,
     task: tokio::task::JoinHandle<()>,
     counter: Box<dyn Fn() -> Vec<Counts> + Send + Sync>,

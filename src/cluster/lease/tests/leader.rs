@@ -159,7 +159,7 @@ async fn a_shutdown_after_an_unconfirmed_claim_releases_the_lease() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_leader_that_has_not_renewed_for_long_is_unhealthy() {
-    let (world, health) = (World::new(), Health::default());
+    let (world, health) = (World::new(), Probes::default());
     let (mut elector, _) = world.candidate("me");
     elector.leadership().check(&health, secs(15));
     let liveness = || health.one_live("leaderElection");

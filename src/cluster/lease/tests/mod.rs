@@ -26,7 +26,7 @@ use crate::cluster::testing::{
     ReceivedRequest, Server, channel_body, connection_reset, fixed_body, no_response, rejection, reply, settle,
 };
 use crate::cluster::{ApiClient, ApiClientOptions, EventMetrics, EventOptions, event_recorder};
-use crate::telemetry::Health;
+use crate::telemetry::Probes;
 
 /// The fake server's Lease, its open watches and the faults that it injects.
 #[derive(Default)]

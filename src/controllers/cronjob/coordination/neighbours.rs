@@ -8,7 +8,7 @@ use super::{Id, Shared, Table};
 use crate::controllers::CronJobScope;
 use crate::model::{Adoption, Flavor, ObjectKey, Reason};
 use crate::plan::CronJobObject;
-use crate::query::{Controller, CronJobRecord, CronJobSnapshot, Holder, Neighbours, PoolState};
+use crate::query::{CronJobRecord, CronJobSnapshot, Holder, Neighbours, PoolState, RunBy};
 use crate::reconcile::finalizer::owner_of;
 
 /// Implements the lookups of `query` on the caches of both APIs.
@@ -57,7 +57,7 @@ impl Table {
             let stuck = owner.as_ref().and_then(|owner| owner.history.get().stuck(&job.key.name)?.cause.clone());
             Holder {
                 cronjob: owner.map(|owner| owner.key.name.clone()).unwrap_or_default(),
-                job: job.key.name,
+                job_name: job.key.name,
                 flavor: job.flavor,
                 stuck,
             }
@@ -76,8 +76,7 @@ impl Neighbours for CachedNeighbours {
         let api = self.table.api(flavor)?;
         let cronjob = CronJobObject::clone(&*api.cronjobs.get(key)?);
         let is_ours = self.runs_all || cronjob.adoption == Adoption::Marked;
-        let (jobs, controller) =
-            (api.jobs.children(&cronjob.uid), if is_ours { Controller::Ours } else { Controller::Other });
+        let (jobs, controller) = (api.jobs.children(&cronjob.uid), if is_ours { RunBy::Ours } else { RunBy::Other });
         let cronjob = Arc::new(CronJobRecord::of(flavor, cronjob, controller));
         Some(CronJobSnapshot { cronjob, jobs: Some(jobs), calendar: None, leader: None, neighbours: None })
     }

@@ -16,7 +16,7 @@ use crate::plan::{Pool, QueuePosition};
 use crate::reconcile::PoolFull;
 
 /// The sort key of a waiter: its position, and an arrival number that breaks ties.
-type Ticket = (QueuePosition, u64);
+type WaiterKey = (QueuePosition, u64);
 
 #[derive(Default)]
 pub(super) struct Pools {
@@ -38,7 +38,7 @@ struct Slots {
     limits: BTreeSet<(u32, Id)>,
     holders: BTreeSet<Id>,
     granted: BTreeSet<Id>,
-    queue: BTreeSet<(Ticket, Id)>,
+    queue: BTreeSet<(WaiterKey, Id)>,
 }
 
 /// A CronJob that declares a pool.
@@ -46,7 +46,7 @@ struct Member {
     pool: ObjectKey,
     limit: u32,
     /// Set while the CronJob waits for a slot or has been granted one.
-    ticket: Option<Ticket>,
+    ticket: Option<WaiterKey>,
 }
 
 /// The reasons to assume that a Job may have Pods. It holds a slot while any of them applies.

@@ -2,7 +2,7 @@
 //!
 //! After an install, thousands of these writes are due at once. The write of an observed CronJob may wait in the
 //! client's queue for only a second, so most of them would be withdrawn and repeated many times. Instead a reconcile
-//! needs a [`Turn`] before it judges the write gate. Without one the CronJob sleeps, and is enqueued when it has one.
+//! needs a [`HistoryPermit`] before it judges the write gate. Without one the CronJob sleeps, and is enqueued when it has one.
 //!
 //! Namespaces get turns in rotation, and their CronJobs in the order of their names. So a CronJob that finds its gate
 //! closed keeps its place.
@@ -53,7 +53,7 @@ impl PaceState {
 }
 
 /// Permits one reconcile to write a first history. It ends when it is dropped.
-pub(in crate::controllers::cronjob) struct Turn {
+pub(in crate::controllers::cronjob) struct HistoryPermit {
     pace: Arc<HistoryPace>,
     namespace: Arc<str>,
     /// A turn without a write does not count against the rate.
@@ -65,14 +65,14 @@ impl HistoryPace {
         Self { state: Mutex::new(PaceState { next_turn_at: clock.mono(), taken: Vec::new() }), clock }
     }
 
-    fn try_take(self: &Arc<Self>, namespace: &Arc<str>) -> Option<Box<Turn>> {
+    fn try_take(self: &Arc<Self>, namespace: &Arc<str>) -> Option<Box<HistoryPermit>> {
         let (mut state, now) = (self.state.lock(), self.clock.mono());
         if now < state.next_turn_at || !state.has_room_for(namespace) {
             return None;
         }
         state.next_turn_at = now + INTERVAL;
         state.taken.push(namespace.clone());
-        Some(Box::new(Turn { pace: self.clone(), namespace: namespace.clone(), is_used: false }))
+        Some(Box::new(HistoryPermit { pace: self.clone(), namespace: namespace.clone(), is_used: false }))
     }
 
     fn next_check(&self) -> Instant {
@@ -82,13 +82,13 @@ impl HistoryPace {
     }
 }
 
-impl Turn {
+impl HistoryPermit {
     pub(in crate::controllers::cronjob) fn on_write(&mut self) {
         self.is_used = true;
     }
 }
 
-impl Drop for Turn {
+impl Drop for HistoryPermit {
     fn drop(&mut self) {
         let mut state = self.pace.state.lock();
         if let Some(index) = state.taken.iter().position(|taken| *taken == self.namespace) {
@@ -117,7 +117,7 @@ struct Queue {
     /// The namespace that got the last turn.
     last_served: Arc<str>,
     /// The turns of the CronJobs that are enqueued.
-    granted: BTreeMap<ObjectKey, Box<Turn>>,
+    granted: BTreeMap<ObjectKey, Box<HistoryPermit>>,
 }
 
 impl Queue {
@@ -152,14 +152,17 @@ impl FirstHistories {
     }
 
     /// Returns the turn of `cronjob`, if it has been granted one.
-    pub(in crate::controllers::cronjob) fn on_reconcile(&self, cronjob: &ObjectKey) -> Option<Box<Turn>> {
+    pub(in crate::controllers::cronjob) fn on_reconcile(&self, cronjob: &ObjectKey) -> Option<Box<HistoryPermit>> {
         let mut queue = self.queue.lock();
         queue.remove_sleeper(cronjob);
         queue.granted.remove(cronjob)
     }
 
     /// Returns a turn if one is free and no other CronJob waits. Otherwise `cronjob` is enqueued when it has one.
-    pub(in crate::controllers::cronjob) fn take_turn_or_sleep(&self, cronjob: &ObjectKey) -> Option<Box<Turn>> {
+    pub(in crate::controllers::cronjob) fn take_turn_or_sleep(
+        &self,
+        cronjob: &ObjectKey,
+    ) -> Option<Box<HistoryPermit>> {
         let has_begun = self.first_lists.stage() == FirstLists::Over;
         let mut queue = self.queue.lock();
         if has_begun

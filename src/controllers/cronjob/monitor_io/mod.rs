@@ -26,7 +26,7 @@ use tokio::time::Instant;
 
 use self::first_histories::FirstHistories;
 pub(in crate::controllers) use self::first_histories::HistoryPace;
-pub(super) use self::first_histories::Turn;
+pub(super) use self::first_histories::HistoryPermit;
 use self::first_lists::FirstListsWait;
 use self::lapses::KnownLapse;
 pub(in crate::controllers) use self::logs::LogRate;

@@ -117,8 +117,8 @@ impl Pods {
     fn note_problems(&self, pod: &Arc<PodAttempt>, is_gone: bool) {
         let has_problem = !is_gone && (pod.has_problem() || self.has_events(&pod.uid));
         let mut jobs = self.remembered();
-        if has_problem || jobs.peek(&pod.job).is_some_and(|remembered| remembered.had_problem) {
-            let remembered = jobs.get_or_insert_mut(pod.job.clone(), Remembered::default);
+        if has_problem || jobs.peek(&pod.job_uid).is_some_and(|remembered| remembered.had_problem) {
+            let remembered = jobs.get_or_insert_mut(pod.job_uid.clone(), Remembered::default);
             remembered.had_problem = true;
             remembered.pods.follow_failures(pod);
         }
@@ -133,7 +133,7 @@ impl Pods {
     }
 
     fn remember(&self, pod: Arc<PodAttempt>) {
-        self.remembered().get_or_insert_mut(pod.job.clone(), Remembered::default).pods.remember(pod);
+        self.remembered().get_or_insert_mut(pod.job_uid.clone(), Remembered::default).pods.remember(pod);
     }
 
     pub(super) fn admission_read_at(&self, job: &Uid) -> Option<WallTime> {
@@ -183,7 +183,7 @@ impl Pods {
             old.as_ref().is_some_and(|old| {
                 let is_late_start = old.stage == PodStage::Starting && new.stage != old.stage && is_late();
                 let has_advanced = old.stage != new.stage || old.last_starts != new.last_starts;
-                is_late_start || has_advanced && self.may_hold_up(&new.job)
+                is_late_start || has_advanced && self.may_hold_up(&new.job_uid)
             })
         };
         let was_terminating = old.as_ref().is_some_and(|old| old.grace_end.is_some());
@@ -220,7 +220,8 @@ impl Pods {
         self.current.subscribe(format!("pods of {jobs}"), move |change| {
             let jobs = match change {
                 Change::Synced => {
-                    let matters = |pod: &Arc<PodAttempt>| pod.stage <= PodStage::Started || this.may_hold_up(&pod.job);
+                    let matters =
+                        |pod: &Arc<PodAttempt>| pod.stage <= PodStage::Started || this.may_hold_up(&pod.job_uid);
                     this.current.list().into_iter().filter(matters).collect()
                 }
                 change => Vec::from_iter(this.on_pod(change, &clock).filter(|_| this.current.cache.has_synced())),

@@ -36,18 +36,18 @@ struct Check {
 
 /// The named checks of one process. Cheap to clone; clones share the checks.
 #[derive(Clone)]
-pub struct Health {
+pub struct Probes {
     checks: Arc<Mutex<Vec<Check>>>,
 }
 
-impl fmt::Debug for Health {
+impl fmt::Debug for Probes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let checks = self.checks.lock();
         f.debug_list().entries(checks.iter().map(|check| check.name)).finish()
     }
 }
 
-impl Default for Health {
+impl Default for Probes {
     /// Starts with only the check `ping`, which always succeeds.
     fn default() -> Self {
         let health = Self { checks: Arc::default() };
@@ -56,7 +56,7 @@ impl Default for Health {
     }
 }
 
-impl Health {
+impl Probes {
     /// Adds a check, replacing any that has the same name. Probes list the checks in the order in which they were
     /// added. `run` must not block.
     pub fn check(
@@ -143,7 +143,7 @@ pub(super) struct ProbeReport {
     pub(super) verbose: String,
 }
 
-/// The handle with which a loop shows that it makes progress; see [`Health::heartbeat`]. Cheap to clone.
+/// The handle with which a loop shows that it makes progress; see [`Probes::heartbeat`]. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Heartbeat {
     clock: Clock,
@@ -171,13 +171,13 @@ mod tests {
 
     #[test]
     fn a_fresh_process_is_live() {
-        let report = Health::default().probe("healthz", Scope::Live, &no_exclusions());
+        let report = Probes::default().probe("healthz", Scope::Live, &no_exclusions());
         assert_eq!(report, ProbeReport { ok: true, verbose: "[+]ping ok\nhealthz check passed\n".to_owned() });
     }
 
     #[test]
     fn a_failed_check_fails_its_probe_with_its_reason_and_leaves_liveness_alone() {
-        let health = Health::default();
+        let health = Probes::default();
         let state = Arc::new(Mutex::new(Err("not listed yet".to_owned())));
         let checked = state.clone();
         health.check("caches", Scope::Ready, move || checked.lock().clone());
@@ -193,14 +193,14 @@ mod tests {
 
     #[test]
     fn a_failed_liveness_check_also_fails_readiness() {
-        let health = Health::default();
+        let health = Probes::default();
         health.check("loop", Scope::Live, || Err("stuck".to_owned()));
         assert!(!health.probe("readyz", Scope::Ready, &no_exclusions()).ok);
     }
 
     #[test]
     fn an_excluded_check_is_not_run_and_an_unknown_name_is_reported() {
-        let health = Health::default();
+        let health = Probes::default();
         health.check("caches", Scope::Ready, || Err("not listed yet".to_owned()));
         let exclude = BTreeSet::from(["caches".to_owned(), "cashes".to_owned()]);
         let report = health.probe("readyz", Scope::Ready, &exclude);
@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn a_liveness_probe_does_not_run_readiness_checks() {
-        let health = Health::default();
+        let health = Probes::default();
         health.check("caches", Scope::Ready, || Err("not listed yet".to_owned()));
         assert_eq!(health.run_check(Scope::Live, "caches"), None);
         assert_eq!(health.run_check(Scope::Live, "ping"), Some(Ok(())));
@@ -221,7 +221,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_stalled_loop_fails_its_heartbeat_check() {
-        let health = Health::default();
+        let health = Probes::default();
         let clock = Clock::system();
         let heartbeat = health.heartbeat("loop", Scope::Live, &clock, Duration::from_secs(30));
         tokio::time::advance(Duration::from_secs(30)).await;
