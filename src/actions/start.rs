@@ -10,8 +10,8 @@ use anyhow::{bail, ensure};
 
 use super::direct;
 use super::ping::RESPONSE_TIMEOUT;
+use super::request::RunParameters;
 use super::target::{POLL, Target};
-use super::trigger::TriggerOptions;
 use crate::client::FieldOwners;
 use crate::model::Policy;
 use crate::plan::RunId;
@@ -20,6 +20,17 @@ use crate::query::{CronJobRecord, CronJobSnapshot, Evidence, RunBy};
 
 /// The reasons of the events that say that the controller cannot create the Job of a request.
 const FAILURE_REASONS: [&str; 2] = ["FailedCreate", "RequestRejected"];
+
+/// How `trigger` starts the run of one CronJob.
+pub(crate) struct TriggerOptions {
+    pub(crate) parameters: RunParameters,
+    /// `--direct`.
+    pub(crate) direct: bool,
+    /// `--failed`: the CronJob needs one run, which may wait for a slot in its pool.
+    pub(crate) is_rerun: bool,
+    /// How many members of its pool the command starts before it. Only a dry run needs to be told.
+    pub(crate) members_ahead: usize,
+}
 
 /// What `trigger` has achieved.
 pub(crate) enum Triggered {

@@ -8,22 +8,10 @@ use std::sync::Arc;
 use anyhow::bail;
 
 use super::direct;
-use super::request::RunParameters;
-use super::start::{self, Triggered};
+use super::start::{self, TriggerOptions, Triggered};
 use super::target::Target;
 use crate::model::Policy;
 use crate::query::{CronJobRecord, RunBy};
-
-/// How `trigger` starts the run of one CronJob.
-pub(crate) struct TriggerOptions {
-    pub(crate) parameters: RunParameters,
-    /// `--direct`.
-    pub(crate) direct: bool,
-    /// `--failed`: the CronJob needs one run, which may wait for a slot in its pool.
-    pub(crate) is_rerun: bool,
-    /// How many members of its pool the command starts before it. Only a dry run needs to be told.
-    pub(crate) members_ahead: usize,
-}
 
 /// Starts the run. Returns once its Job exists, or with `--failed` once it waits in the queue of its pool.
 pub(crate) async fn trigger(target: &mut Target<'_>, options: &TriggerOptions) -> anyhow::Result<Triggered> {

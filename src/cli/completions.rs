@@ -5,6 +5,8 @@ use std::process::ExitCode;
 use clap::Args;
 use clap_complete::Shell;
 
+use super::{exit, terminal};
+
 /// Arguments of `completions`.
 #[derive(Debug, Args)]
 #[command(after_help = "Example, for this session of bash:\n  source <(cronjob-controller completions bash)")]
@@ -13,17 +15,12 @@ pub(super) struct CompletionsArgs {
     pub(super) shell: Shell,
 }
 
-/// Writes the script to standard output.
-pub(super) fn execute(args: &CompletionsArgs) -> ExitCode {
-    write(args.shell, super::command())
-}
-
 pub(super) fn write(shell: Shell, mut command: clap::Command) -> ExitCode {
     let (name, mut script) = (command.get_name().to_owned(), Vec::new());
     clap_complete::generate(shell, &mut command, name, &mut script);
-    match super::print(&script) {
+    match terminal::print(&script) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => super::failed(&error.into()),
+        Err(error) => exit::failed(&error.into()),
     }
 }
 

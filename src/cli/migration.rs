@@ -1,7 +1,4 @@
 //! The flags of `adopt`, `release` and `doctor`. Their logic is in the crate's top-level `migration` module.
-//!
-//! They are not variants of the public enum [`Command`](super::Command), because new variants would break programs that
-//! match it exhaustively.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

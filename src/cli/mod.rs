@@ -6,23 +6,20 @@
 //!
 //! The exit code is 0 on success, 1 on failure, and 2 if the input (a command line, file or expression) is invalid.
 
-use std::ffi::OsString;
-use std::process::{ExitCode, Termination};
-use std::sync::LazyLock;
+use std::process::ExitCode;
 
-use clap::builder::Styles;
-use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::config::Environment;
 use self::cron::CronCommand;
+use self::exit::{failed, on_runtime};
 use self::migration::MigrationCommand;
 use self::notify::NotifyCommand;
-use self::terminal::print;
+use self::parse::{VERSION, parse};
 use self::watchdog::WatchdogCommand;
 #[cfg(feature = "sandbox")]
 #[doc(hidden)]
 pub use self::{config::check as check_config, listing::Listing};
-use crate::schedule::TZDB_VERSION;
 
 mod completions;
 mod config;
@@ -31,6 +28,7 @@ mod controller;
 mod cron;
 mod dashboard;
 mod election;
+mod exit;
 mod help;
 mod lint;
 #[cfg(feature = "sandbox")]
@@ -39,6 +37,7 @@ mod logging;
 mod migration;
 mod next;
 mod notify;
+mod parse;
 mod plugin;
 mod plugin_completion;
 mod process;
@@ -62,12 +61,6 @@ mod terminal;
 mod timeline;
 mod values;
 mod watchdog;
-
-/// The exit code for invalid input. It is the one that clap uses for usage errors.
-const INVALID_INPUT: u8 = 2;
-
-/// The version of the crate and of its built-in time zone database.
-static VERSION: LazyLock<String> = LazyLock::new(|| format!("{} (tzdb {TZDB_VERSION})", env!("CARGO_PKG_VERSION")));
 
 /// The examples at the end of `--help`. The container image is built without the `sandbox` command.
 fn examples() -> String {
@@ -149,7 +142,7 @@ pub fn main() -> ExitCode {
         },
         Command::Next(args) => next::execute(&args),
         Command::Config(args) => config::execute(&args),
-        Command::Completions(args) => completions::execute(&args),
+        Command::Completions(args) => completions::write(args.shell, self::command()),
         Command::Migration(command) => on_runtime(migration::execute(*command)),
         Command::Notify(command) => on_runtime(notify::execute(*command)),
         Command::Watchdog(command) => on_runtime(watchdog::execute(*command)),
@@ -162,63 +155,10 @@ pub fn plugin_main() -> ExitCode {
     plugin::main()
 }
 
-/// Parses the command line. On a usage error, prints it and returns the exit code as the error.
-fn parse(command: fn() -> clap::Command, line: &[OsString]) -> Result<ArgMatches, ExitCode> {
-    let arguments = connection::command_first(&command(), line.iter().skip(1).collect());
-    let ordered: Vec<_> = line.first().into_iter().chain(arguments).collect();
-    // Without styles, any control character in a usage error comes from the input.
-    match help::by_task(command().styles(Styles::plain())).try_get_matches_from(&ordered) {
-        Ok(matches) => Ok(matches),
-        Err(error) if error.use_stderr() => {
-            terminal::usage_error(&connection::with_token_repair(error), line);
-            Err(ExitCode::from(INVALID_INPUT))
-        }
-        // Prints the help or the version, with styles, and exits.
-        Err(_) => Ok(help::by_task(command()).get_matches_from(&ordered)),
-    }
-}
-
-/// Runs an async command to completion on a new tokio runtime, and prints its error if it fails.
-fn on_runtime<T: Termination>(command: impl Future<Output = anyhow::Result<T>>) -> ExitCode {
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
-        Ok(runtime) => runtime,
-        Err(error) => return failed(&anyhow::Error::new(error).context("cannot start the runtime")),
-    };
-    let done = runtime.block_on(command);
-    // The command has finished. Do not wait for blocking tasks, such as a call to a credential plugin that hangs.
-    runtime.shutdown_background();
-    match done {
-        Ok(result) => result.report(),
-        Err(error) => failed(&error),
-    }
-}
-
-/// Prints each error in the input on its own line, and returns the exit code for invalid input.
-fn invalid<T: std::fmt::Display>(errors: &[T]) -> ExitCode {
-    for error in errors {
-        terminal::error(error);
-    }
-    ExitCode::from(INVALID_INPUT)
-}
-
-fn failed(error: &anyhow::Error) -> ExitCode {
-    terminal::error(with_causes(error));
-    ExitCode::FAILURE
-}
-
-/// Formats an error and its causes as one line. An error often repeats its source's message, so a cause that is already
-/// in the text is left out.
-fn with_causes(error: &anyhow::Error) -> String {
-    error.chain().map(ToString::to_string).fold(String::new(), |message, cause| match &*message {
-        "" => cause,
-        known if known.contains(&cause) => message,
-        _ => format!("{message}: {cause}"),
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::TZDB_VERSION;
 
     #[test]
     fn the_clap_definition_is_valid() {
@@ -232,32 +172,6 @@ mod tests {
                 assert!(arg.get_help().is_some(), "{} {} has no help", command.get_name(), arg.get_id());
             }
         }
-    }
-
-    #[test]
-    fn an_error_names_each_cause_once() {
-        let cause = std::io::Error::from_raw_os_error(2);
-        let wrapped = crate::telemetry::CertificateError::Read { path: "/c".into(), source: cause };
-        let error = anyhow::Error::new(wrapped).context("no certificate");
-        assert_eq!(with_causes(&error), "no certificate: cannot read /c: No such file or directory (os error 2)");
-        let distinct = anyhow::anyhow!("b").context("a");
-        assert_eq!(with_causes(&distinct), "a: b");
-    }
-
-    #[test]
-    fn a_command_exits_without_waiting_for_a_blocking_task() {
-        // The blocking task hangs until the sender is dropped at the end of the test.
-        let (release, released) = std::sync::mpsc::channel::<()>();
-        let (started, has_started) = tokio::sync::oneshot::channel();
-        let _done = on_runtime(async move {
-            let _hanging = tokio::task::spawn_blocking(move || {
-                started.send(()).unwrap();
-                released.recv()
-            });
-            has_started.await?;
-            Ok(())
-        });
-        drop(release);
     }
 
     #[test]

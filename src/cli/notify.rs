@@ -7,8 +7,9 @@ use std::process::ExitCode;
 use anyhow::{Context, ensure};
 use clap::Subcommand;
 
+use super::exit::INVALID_INPUT;
 use super::process::random_seed;
-use super::{INVALID_INPUT, config, terminal};
+use super::{config, terminal};
 use crate::clock::Clock;
 use crate::notify::{DeliveryError, Notifier, Sample};
 use crate::plan::PREFIX;

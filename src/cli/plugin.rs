@@ -8,8 +8,10 @@ use clap::{CommandFactory, FromArgMatches, Parser};
 use clap_complete::Shell;
 
 use super::cron::{self, CronCommand};
+use super::exit::{failed, on_runtime};
 use super::migration::{self, MigrationCommand};
-use super::{VERSION, completions, failed, help, next, on_runtime, parse, plugin_completion, program};
+use super::parse::{VERSION, parse};
+use super::{completions, help, next, plugin_completion, program};
 
 /// kubectl runs a program with this name to complete the plugin's arguments. Users create it as a link to this binary.
 const COMPLETER: &str = "kubectl_complete-cron";

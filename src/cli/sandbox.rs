@@ -1,7 +1,6 @@
 //! `sandbox`: runs an in-memory API server, the controllers, simulated Jobs and the dashboard in one process, with an
 //! accelerated clock. It needs no cluster.
 
-use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,6 +19,7 @@ use super::logging::LogArgs;
 use super::process::{random_seed, stop_on_signals};
 use super::sandbox_notifier::{notifier, with_receivers_of};
 use super::sandbox_objects::create_all;
+use super::terminal::print_line;
 use super::timeline::{print, timeline};
 use super::values::parse_positive_duration;
 use super::{program, samples, terminal};
@@ -262,11 +262,6 @@ async fn bind_dashboard(
         seed,
     };
     Dashboard::bind(options, &[0]).await
-}
-
-/// Prints a line. A closed pipe, as after `| head -1`, does not stop the server.
-pub(super) fn print_line(line: fmt::Arguments<'_>) {
-    let _unread = terminal::line(line);
 }
 
 /// Spawns the API server and its background tasks.

@@ -3,8 +3,8 @@
 
 use serde_json::{Value, json};
 
-use super::sandbox::print_line;
 use super::terminal;
+use super::terminal::print_line;
 use crate::manifest::ManifestObject;
 use crate::sandbox::resources::RESOURCES;
 use crate::schedule::Schedule;

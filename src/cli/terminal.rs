@@ -98,6 +98,12 @@ pub(super) fn line(text: impl Display) -> io::Result<()> {
     writeln!(io::stdout().lock(), "{}", escape::line(&text.to_string()))
 }
 
+/// Prints a line. A closed pipe, as after `| head -1`, does not stop the sandbox.
+#[cfg(feature = "sandbox")]
+pub(super) fn print_line(text: std::fmt::Arguments<'_>) {
+    let _unread = line(text);
+}
+
 /// Writes `error: text` to standard error as one line.
 pub(super) fn error(text: impl Display) {
     to_stderr(&format!("error: {}\n", escape::line(&text.to_string())));

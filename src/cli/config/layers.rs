@@ -10,15 +10,15 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
+use clap::{Arg, ArgMatches, Command, FromArgMatches};
 
 use super::environment::Environment;
 use super::fields::find;
 use super::notifications::Notifications;
-use super::{ConfigIssue, Origin, Setting, read_bytes, read_file, with_likely_fixes};
+use super::{ConfigIssue, Origin, Setting, read_bytes, read_file, run_command, with_likely_fixes};
 use crate::cli::run_args::RunArgs;
 use crate::cli::values::Contradiction;
-use crate::cli::{Args, terminal};
+use crate::cli::{exit, terminal};
 use crate::notify::NotificationConfig;
 use crate::telemetry::Flag;
 
@@ -73,10 +73,10 @@ impl LoadError {
                 let _unwritten = error.print();
                 u8::try_from(error.exit_code()).map_or(ExitCode::FAILURE, ExitCode::from)
             }
-            Self::Unreadable(error) => crate::cli::failed(error),
-            Self::Invalid(issues) => crate::cli::invalid(issues),
+            Self::Unreadable(error) => exit::failed(error),
+            Self::Invalid(issues) => exit::invalid(issues),
             Self::NoMode => {
-                let code = crate::cli::invalid(&[self]);
+                let code = exit::invalid(&[self]);
                 MODES.into_iter().for_each(terminal::note);
                 code
             }
@@ -96,7 +96,7 @@ impl From<clap::Error> for LoadError {
 /// # Errors
 /// See [`LoadError`].
 pub(in crate::cli) fn load(line: &[OsString], environment: &Environment) -> Result<Loaded, LoadError> {
-    let command = Args::command();
+    let command = command();
     let given = matches_of_run(command.clone(), line)?;
     let mut layers = Layers::new(&command);
     let environment_settings = environment.settings(&layers.run);
@@ -117,6 +117,11 @@ pub(in crate::cli) fn load(line: &[OsString], environment: &Environment) -> Resu
     Ok(Loaded { args, matches, flags, warnings, notifications: layers.notifications.config })
 }
 
+/// The program's command line, with only the command `run`.
+fn command() -> Command {
+    Command::new("cronjob-controller").subcommand(run_command())
+}
+
 fn matches_of_run(command: Command, line: &[OsString]) -> Result<ArgMatches, clap::Error> {
     let (_, matches) = command.try_get_matches_from(line)?.remove_subcommand().unwrap_or_default();
     Ok(matches)
@@ -132,7 +137,7 @@ pub(in crate::cli) fn check_flags(contradictions: Vec<Contradiction>) -> Result<
 /// Validates the contents of the file at `path` as if `run` had no flags and no environment variables. Returns the
 /// section `notifications`.
 pub(super) fn validate(path: &Path, bytes: &[u8]) -> Result<Notifications, LoadError> {
-    let command = Args::command();
+    let command = command();
     let mut layers = Layers::new(&command);
     layers.add_file(path, bytes);
     layers.read(command, &["cronjob-controller".into(), RUN.into()])?;

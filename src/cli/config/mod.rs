@@ -14,6 +14,7 @@
 mod environment;
 mod fields;
 mod layers;
+mod node;
 mod notifications;
 mod read;
 mod shape;
@@ -26,15 +27,17 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context;
-use clap::{Args, Command, CommandFactory, Subcommand};
+use clap::{Args, Command, Subcommand};
 
 pub(crate) use self::environment::Environment;
 use self::fields::{SchemaNode, default_of, find, schema_tree};
 #[cfg(feature = "sandbox")]
 pub(super) use self::layers::check_flags;
 pub(super) use self::layers::{LoadError, Loaded, load};
+use self::node::FileError;
 use self::notifications::Notifications;
-use self::read::FileError;
+use super::run_args::RunArgs;
+use super::{exit, terminal};
 use crate::file::read_regular;
 use crate::manifest::fix_of_non_breaking_space;
 use crate::notify::NotificationConfig;
@@ -170,7 +173,7 @@ fn validate(path: &Path) -> Result<ExitCode, LoadError> {
     if unusable.is_empty() {
         return Ok(print(&format!("{} is valid\n", path.display())));
     }
-    unusable.into_iter().for_each(|error| super::terminal::error(ConfigIssue::in_file(path, error)));
+    unusable.into_iter().for_each(|error| terminal::error(ConfigIssue::in_file(path, error)));
     Ok(ExitCode::FAILURE)
 }
 
@@ -189,13 +192,13 @@ pub(super) fn notifications_in(path: &Path, bytes: &[u8]) -> Result<Notification
 
 /// clap's definition of the command `run`.
 fn run_command() -> Command {
-    super::Args::command().find_subcommand("run").cloned().unwrap_or_default()
+    RunArgs::augment_args(Command::new("run"))
 }
 
 fn print(text: &str) -> ExitCode {
-    match super::print(text.as_bytes()) {
+    match terminal::print(text.as_bytes()) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => super::failed(&error.into()),
+        Err(error) => exit::failed(&error.into()),
     }
 }
 

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use serde_saphyr::Spanned;
 
-use super::read::{FileError, Node};
+use super::node::{FileError, Node};
 use crate::notify::{ConfigError, NotificationConfig, ReceiverConfig};
 
 /// An upper bound on the length of the path of any valid field.

@@ -15,7 +15,8 @@ use clap::{ArgGroup, Args, ValueEnum};
 
 use self::output::{Format, Outcome, Source};
 use super::connection::Connection;
-use super::{INVALID_INPUT, config, failed, on_runtime, terminal};
+use super::exit::{INVALID_INPUT, failed, on_runtime};
+use super::{config, terminal};
 use crate::clock::Clock;
 use crate::lint::{Input, LintOptions, LintReport, LintRule, Receivers, Severity};
 use crate::manifest::Search;

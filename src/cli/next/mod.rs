@@ -15,7 +15,7 @@ use std::sync::Arc;
 use clap::{ArgGroup, Args, ValueEnum};
 
 use super::connection::Connection;
-use super::terminal;
+use super::{exit, terminal};
 use crate::clock::Clock;
 use crate::manifest::Manifests;
 use crate::model::WallTime;
@@ -130,7 +130,7 @@ pub(super) fn execute(args: &NextArgs) -> ExitCode {
     let from = args.after().unwrap_or_else(|| Clock::system().wall());
     match &args.name {
         Some(name) => {
-            super::on_runtime(async { Ok(print(render(args, cluster::report(args, name, from).await?, from))) })
+            exit::on_runtime(async { Ok(print(render(args, cluster::report(args, name, from).await?, from))) })
         }
         None => print(forecast_offline(args, from)),
     }
@@ -138,10 +138,10 @@ pub(super) fn execute(args: &NextArgs) -> ExitCode {
 
 fn print((text, report): (String, Report)) -> ExitCode {
     if let Err(error) = terminal::print(text.as_bytes()) {
-        return super::failed(&error.into());
+        return exit::failed(&error.into());
     }
     report.warnings.iter().for_each(terminal::warning);
-    if report.errors.is_empty() { ExitCode::SUCCESS } else { super::invalid(&report.errors) }
+    if report.errors.is_empty() { ExitCode::SUCCESS } else { exit::invalid(&report.errors) }
 }
 
 /// The forecasts, and the problems found in the input.

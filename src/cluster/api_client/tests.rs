@@ -242,7 +242,7 @@ async fn a_creation_overtakes_events_that_wait() {
     let call = |lane: Lane| {
         let (client, done) = (&client, &done);
         async move {
-            submit(&client, ticket(lane), request(Method::POST)).await.unwrap();
+            submit(client, ticket(lane), request(Method::POST)).await.unwrap();
             done.lock().unwrap().push(lane);
         }
     };
@@ -268,7 +268,7 @@ async fn a_rate_limit_spaces_requests_and_still_lets_the_most_urgent_first() {
     let call = |lane: Lane| {
         let (client, done) = (&client, &done);
         async move {
-            submit(&client, ticket(lane), request(Method::POST)).await.unwrap();
+            submit(client, ticket(lane), request(Method::POST)).await.unwrap();
             done.lock().unwrap().push((lane, (Clock::system().mono() - begun).as_millis()));
         }
     };

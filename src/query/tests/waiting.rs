@@ -150,8 +150,7 @@ fn with_unstarted_job(mut case: Case) -> Case {
 fn a_job_in_our_job_controllers_queue_is_waiting_and_any_other_without_a_pod_is_stuck() {
     let health = |case: &Case, now: &str, jobs_run_by_us: Option<&[&str]>| {
         let jobs_run_by_us = jobs_run_by_us.map(|uids| uids.iter().map(|uid| (*uid).into()).collect());
-        let mut evidence = Evidence::default();
-        evidence.jobs_run_by_us = jobs_run_by_us;
+        let evidence = Evidence { jobs_run_by_us, ..Evidence::default() };
         case.snapshot().summary(as_of(now), &evidence).health
     };
     let ours = with_unstarted_job(Case::ours().spec("schedule", "0 8,9 * * *").annotated("max-duration", "2m"));
