@@ -159,6 +159,12 @@ fn a_seed_repeats_byte_for_byte() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn faults_make_the_connection_check_of_a_leader_reconnect() {
+    assert!((0..20).any(|seed| seeds::has_reconnect(&Plan::<CronJobs>::draw(seed, 6))));
+}
+
+#[test]
 fn a_plan_can_be_made_smaller() {
     let plan = Plan::<CronJobs>::draw(5, 2);
     let all: Vec<usize> = (0..plan.troubles.len()).collect();

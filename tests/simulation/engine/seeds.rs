@@ -12,7 +12,8 @@ use super::plan::Plan;
 use super::table::Table;
 use super::trace;
 use super::wishes::{Seeds, Wish};
-use super::{Subject, Violation};
+use super::world::RECONNECTED;
+use super::{Subject, Violation, What};
 
 /// How many violations of a seed are printed.
 const SHOWN: usize = 12;
@@ -93,6 +94,11 @@ pub(crate) fn check_repetition<S: Subject>(seeds: &[u64]) {
         assert!(differs.is_none() && traces[0].len() == traces[1].len(), "seed {seed}: {differs:#?}");
         assert!(traces[0].lines().count() > 100);
     }
+}
+
+/// Whether a leader replaces a connection in this plan.
+pub(crate) fn has_reconnect<S: Subject>(plan: &Plan<S>) -> bool {
+    drive::run(plan).entries.iter().any(|entry| matches!(&entry.what, What::Note(note) if note == RECONNECTED))
 }
 
 /// Runs a plan and judges it.

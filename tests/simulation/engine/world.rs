@@ -170,6 +170,9 @@ impl World {
             running.task.abort();
             let _killed = running.task.await;
             self.recorder.note(What::Ended { replica: number, process });
+            if has_reconnected(&running.registry) {
+                self.recorder.note(What::Note(RECONNECTED.to_owned()));
+            }
             if let Some(line) = breaches(&running.registry, &self.setting.controllers) {
                 self.recorder.note(What::Breach(format!("r{number}.{process} {line}")));
             }
@@ -301,4 +304,12 @@ pub(crate) fn collection(resource: &Resource, namespace: &str) -> String {
         "" => format!("{root}/{}/{}", resource.version, resource.plural),
         _ => format!("{root}/{}/namespaces/{namespace}/{}", resource.version, resource.plural),
     }
+}
+
+/// The note at the end of a process whose connection check has replaced a connection.
+pub(super) const RECONNECTED: &str = "reconnected";
+
+fn has_reconnected(registry: &Registry) -> bool {
+    let metrics = registry.encode(Exposition::PrometheusText).unwrap();
+    metrics.lines().any(|line| line.starts_with("api_reconnects_total{") && !line.ends_with(" 0"))
 }
