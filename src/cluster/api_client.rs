@@ -9,7 +9,7 @@
 //! - The deadline starts when the request is first sent and covers all retries. The wait before that does not count,
 //!   and only [`Ticket::send_by`] limits it.
 //! - Every failure is an [`ApiFailure`]. Code 0 means that it is unknown whether the request was applied.
-//! - A client with a write gate ([`ApiClient::gated`]) sends writes only while this process holds the leader Lease, and
+//! - A client with a write gate ([`ApiClient::on_connection`]) sends writes only while this process holds the leader Lease, and
 //!   stops waiting for the response to a write when the gate closes.
 //! - A [reconnect](Connection) ends the requests in flight with code 0, except for the creates of Pods.
 //! - A request whose [`Ticket`] has a check is checked before each attempt, and is withdrawn if the check fails.

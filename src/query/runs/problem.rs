@@ -24,7 +24,7 @@ pub(crate) struct Problem {
     span: Option<JobSpan>,
     /// The Job whose log may be read.
     pub(in crate::query) job: Option<Arc<JobObject>>,
-    /// What the history stores, until [`Outputs`](super::Outputs) has more.
+    /// What the history stores, until [`Outputs`](crate::query::Outputs) has more.
     pub(in crate::query) output: Option<Box<str>>,
 }
 
