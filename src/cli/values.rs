@@ -14,6 +14,7 @@ use crate::jobs::names::MANAGED_BY_BUILT_IN;
 use crate::model::ObjectKey;
 use crate::plan::duration;
 use crate::schedule::Zone;
+use crate::schema::names::dns_subdomain;
 
 /// An error in a combination of flags, each of which is valid by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,19 +48,12 @@ pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
 /// The text is not such a path, or is the name of the built-in Job controller.
 pub(super) fn parse_manager(text: &str) -> Result<Arc<str>, String> {
     const MAX_LEN: usize = 63;
-    let is_domain = |domain: &str| {
-        let label = |label: &str| {
-            let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-            !label.is_empty() && !label.starts_with('-') && !label.ends_with('-') && label.chars().all(is_allowed)
-        };
-        domain.split('.').all(label)
-    };
     let is_path = |path: &str| {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "/-._~%!$&'()*+,;=:".contains(c);
         !path.is_empty() && path.chars().all(is_allowed)
     };
     let (domain, path) = text.split_once('/').unwrap_or_default();
-    if !is_domain(domain) || !is_path(path) || text.len() > MAX_LEN {
+    if !dns_subdomain(domain).is_empty() || !is_path(path) || text.len() > MAX_LEN {
         return Err(format!("{text:?} is not a domain-prefixed path of at most {MAX_LEN} bytes, such as acme.io/foo"));
     }
     if text == MANAGED_BY_BUILT_IN {

@@ -3,6 +3,7 @@
 
 use super::profile::profile;
 use super::step::Settings;
+use super::triggers::named_after;
 use crate::model::{CronJob, EventContent, EventType, Flavor, Job, ObjectKey, OwnerReference, Uid};
 use crate::plan::effective_schedule;
 use crate::schedule::Schedule;
@@ -45,7 +46,7 @@ pub fn owner_of(flavor: Flavor, job: &Job, owners: Owners<'_>) -> Option<ObjectK
 /// The exception is a Volcano Job that is annotated as that run but lacks the owner reference. The controller has
 /// deleted it itself, and the run must wait for the backoff.
 pub(crate) fn on_name_freed(flavor: Flavor, job: &Job, owners: Owners<'_>) -> Option<ObjectKey> {
-    let cronjob = job.key.name.rsplit_once('-').map(|(name, _)| ObjectKey::new(job.key.namespace.clone(), name));
+    let cronjob = named_after(&job.key);
     let uid = cronjob.as_ref().and_then(owners);
     let is_its_own = uid.is_some() && uid.as_ref() == job.controller.as_ref().map(|owner| &owner.uid);
     let is_disowned = cronjob.as_ref().filter(|_| flavor == Flavor::Volcano).is_some_and(|key| {
