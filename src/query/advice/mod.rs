@@ -335,17 +335,26 @@ impl Advisor<'_> {
             return Vec::new();
         };
         let mut advice = vec![suggest("Look into the root cause", format!("explain {}", root.cronjob.arguments()))];
-        if run.outcome == RunOutcome::Waiting
-            && let Some(at) = self.analysis.time_needed_from_root(run)
-        {
+        if run.outcome != RunOutcome::Waiting {
+            return advice;
+        }
+        let root = Analysis::new(&root, self.analysis.as_of(), self.analysis.evidence);
+        if let Some(at) = self.awaited_time(run, &root) {
             // Earlier runs can be waiting too, for other times of the upstream.
             advice.extend(self.for_outstanding_upstreams());
-            advice.push(
-                Advisor { analysis: &Analysis::new(&root, self.analysis.as_of(), self.analysis.evidence) }
-                    .for_awaited_run(at),
-            );
+            advice.push(Advisor { analysis: &root }.for_awaited_run(at));
         }
         advice
+    }
+
+    /// The scheduled time of `root` that keeps `run` waiting. If its own has succeeded, `run` waits behind an older run.
+    fn awaited_time(&self, run: &Run, root: &Analysis<'_>) -> Option<WallTime> {
+        let own = self.analysis.time_needed_from_root(run, run.last_time())?;
+        let has_succeeded = root.run_at(own).is_some_and(|run| run.outcome == RunOutcome::Succeeded);
+        match self.analysis.candidate {
+            Some(oldest) if has_succeeded => self.analysis.time_needed_from_root(run, oldest),
+            _ => Some(own),
+        }
     }
 
     /// How this CronJob gets a success for the scheduled time `at`, for which another one waits.

@@ -198,17 +198,10 @@ impl Analysis<'_> {
         }
     }
 
-    /// The scheduled time for which the waiting `run` needs a success of the last CronJob in its chain.
-    pub(in crate::query) fn time_needed_from_root(&self, run: &Run) -> Option<WallTime> {
+    /// The scheduled time of the last CronJob in the chain of `run` that this CronJob's time `waiting` needs.
+    pub(in crate::query) fn time_needed_from_root(&self, run: &Run, waiting: WallTime) -> Option<WallTime> {
         let neighbours = self.snapshot.neighbours.as_deref()?;
         let mut chain = vec![run.waits_for.first()?.clone()];
-        let mut waiting = run.last_time();
-        // Runs that each need to start do so in order, so the oldest holds up the others.
-        if self.needs_every_time()
-            && let Some(oldest) = self.candidate
-        {
-            waiting = waiting.min(oldest);
-        }
         let (_, at) = self.follow_chain(neighbours, &mut chain, waiting, true)?;
         Some(at)
     }
