@@ -217,9 +217,8 @@ fn an_upstream_with_missed_runs_all_gets_no_backfill_of_a_time_that_starts_by_it
 
 #[test]
 fn a_dependent_with_missed_runs_all_is_told_of_the_oldest_time_that_it_waits_for() {
-    let extract = named("extract", json!({})).annotated("missed-runs", "all");
-    let mut extract = started(extract, "09:00", true);
-    extract = extract.job("10:00", Some(("Complete", "10:05"))).job("11:00", Some(("Complete", "11:05")));
+    let history = json!({"runs": [scheduled("10:00", "succeeded"), scheduled("11:00", "succeeded")]});
+    let mut extract = started(named("extract", history).annotated("missed-runs", "all"), "09:00", true);
     extract.cronjob["status"]["lastScheduleTime"] = json!(at("11:00"));
     let snapshot = first_of(&[waiting("load", "extract").annotated("missed-runs", "all"), extract]);
     let lines = lines(snapshot.explain(as_of("11:30"), None, &Evidence::default()));
