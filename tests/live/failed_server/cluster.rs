@@ -225,6 +225,13 @@ impl Cluster {
         self.balancer.set(Targets { delay, ..self.targets(server, server) });
     }
 
+    /// Lets the second server read a Pod from etcd. It pings etcd only after 30 s without a response on that connection,
+    /// and so notices no freeze for that long.
+    pub(super) fn use_etcd_of_second(&self) {
+        let server = format!("https://{}:{}", address_of(&self.plane.server).ip(), self.servers[1].port);
+        self.plane.ctl(&format!("--server={server} get pod none --ignore-not-found"));
+    }
+
     /// Changes the second server's connection to etcd. The balancer reacts at once.
     pub(super) fn disturb_etcd_of_second(&self, mode: Mode) {
         self.second_to_etcd.set(mode);

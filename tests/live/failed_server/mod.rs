@@ -132,6 +132,8 @@ async fn freeze_etcd_during_pod_creates(frozen_for: Duration) {
     let mut runs = Runs::from_next_minute().await;
     runs.add_daily(&cluster, &[0, 0, 0]).await;
     runs.sleep_until(0).await;
+    // The creates must stay in flight. If the server gives them up, they are sent again, whatever etcd stores later.
+    cluster.use_etcd_of_second();
     drop(timeout(seconds(9), arrived.acquire_many(3)).await.expect("three creates are in flight"));
     let failed_at = runs.now();
     cluster.disturb_etcd_of_second(Mode::Frozen);
