@@ -36,7 +36,8 @@ pub(crate) fn decode_calendar(text: &str) -> Result<Calendar, DecodeError> {
 /// because dates and keywords are ASCII.
 fn text_of(base64: String) -> String {
     let Ok(bytes) = BASE64_STANDARD.decode(&base64) else { return base64 };
-    text::decode(&bytes).text
+    // `echo >>` appends one byte, which is half a character in UTF-16.
+    text::decode(&bytes).text.trim_end_matches(char::REPLACEMENT_CHARACTER).to_owned()
 }
 
 #[cfg(test)]
@@ -53,7 +54,9 @@ mod tests {
                 serde_json::json!({"metadata": {"name": "a"}, "binaryData": {"b": BASE64_STANDARD.encode(bytes)}});
             decode_calendar(&json.to_string()).unwrap()
         };
-        for bytes in [utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes), b"12-25 # No\xebl".to_vec()] {
+        let with_stray_byte = Vec::from_iter("\u{feff}12-25\n".encode_utf16().flat_map(u16::to_le_bytes).chain(*b"\n"));
+        let latin_1 = b"12-25 # No\xebl".to_vec();
+        for bytes in [utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes), with_stray_byte, latin_1] {
             assert_eq!(*decode(&bytes).exclusions.unwrap(), Exclusions::parse("12-25").unwrap().0);
         }
         assert_eq!(decode(b"PK\x03\x04\xff").exclusions.unwrap_err().calendar_path(), Some("binaryData.b"));
