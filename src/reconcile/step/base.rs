@@ -70,7 +70,7 @@ fn load_drafts(cx: &mut PhaseContext<'_, '_>) {
     if let Some(route) = &cx.inputs.route
         && runs.journal.history().reports.unaddressed != Unaddressed::NONE
     {
-        runs.journal.edit_and_flush().reports.address(route, now.trunc_subsecs(0));
+        runs.journal.edit_lazily().reports.address(route, now.trunc_subsecs(0));
     }
     runs.forget_future(*now, base.status.last_schedule_time);
     if schedule.is_new() && !Arc::ptr_eq(cached, base) {

@@ -86,10 +86,6 @@ async fn an_upgrade_from_0_3_neither_repeats_nor_loses_an_alarm() {
         for field in ["runs", "causes", "lastFailure", "failures", "observed", "stuck"] {
             assert_eq!(new[field], old[field], "{field}");
         }
-        assert!(
-            new["alarm"].is_null() && new["problem"]["notified"].as_array().unwrap().contains(&json!("slack")),
-            "{new}"
-        );
 
         if text == stuck {
             scene.world.finish("default", &crate::controller::world::run_of("c", &today("08:00:00")), "Complete").await;
@@ -98,6 +94,7 @@ async fn an_upgrade_from_0_3_neither_repeats_nor_loses_an_alarm() {
         }
         scene.expect("10:31:00", "Healthy").await;
         assert_eq!(scene.chat()[sent..], ["recovered"]);
+        assert_eq!(BATCH.history(&scene.world)["alarm"], Value::Null);
         scene.end().await;
     }
 }
