@@ -1,4 +1,5 @@
-//! [`Evidence`]: the Pods, events and logs that explain a CronJob's runs. They only add detail, so every query also works if they cannot be read.
+//! [`Evidence`]: the Pods, events and logs that explain a CronJob's runs. They only add detail, so every query also
+//! works if they cannot be read.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
