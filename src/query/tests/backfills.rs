@@ -217,9 +217,12 @@ fn an_upstream_with_missed_runs_all_gets_no_backfill_of_a_time_that_starts_by_it
 
 #[test]
 fn a_dependent_with_missed_runs_all_is_told_of_the_oldest_time_that_it_waits_for() {
-    let history = json!({"runs": [scheduled("10:00", "succeeded"), scheduled("11:00", "succeeded")]});
+    let stuck = json!({"at": at("09:00"), "job": job_name("extract", at("09:00")), "cause": 0});
+    let runs = [scheduled("10:00", "succeeded"), scheduled("11:00", "succeeded")];
+    let history = json!({"runs": runs, "stuck": stuck, "causes": [{"kind": "ImagePull"}]});
     let mut extract = started(named("extract", history).annotated("missed-runs", "all"), "09:00", true);
     extract.cronjob["status"]["lastScheduleTime"] = json!(at("11:00"));
+    extract.jobs[0]["status"] = json!({"startTime": at("09:00"), "active": 1, "ready": 0});
     let snapshot = first_of(&[waiting("load", "extract").annotated("missed-runs", "all"), extract]);
     let lines = lines(snapshot.explain(as_of("11:30"), None, &Evidence::default()));
     let expected = "A success of extract for Mon 2026-03-02 09:00 UTC releases this one.";

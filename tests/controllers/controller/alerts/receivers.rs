@@ -94,7 +94,8 @@ async fn an_upgrade_from_0_3_neither_repeats_nor_loses_an_alarm() {
         }
         scene.expect("10:31:00", "Healthy").await;
         assert_eq!(scene.chat()[sent..], ["recovered"]);
-        assert_eq!(BATCH.history(&scene.world)["alarm"], Value::Null);
+        // An observer's write waits for the built-in controller, which has stopped.
+        assert!(mode == Mode::Observed || BATCH.history(&scene.world)["alarm"].is_null(), "{text}");
         scene.end().await;
     }
 }
