@@ -4,7 +4,7 @@
 //! for five minutes. Requests take no virtual time and watches lag, so the real time of a 10 ms step bounds each
 //! reconcile in it. The real time of a virtual second bounds the delay of other CronJobs and of the Lease on one CPU.
 //!
-//! The case `outstanding` compares two CronJobs that differ only in their outstanding times. That word as an argument
+//! The case `outstanding` compares three CronJobs that differ only in their outstanding times. That word as an argument
 //! runs it alone.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it measures real time")]
@@ -127,12 +127,14 @@ async fn measure(case: &Case) -> anyhow::Result<[Duration; 2]> {
     Ok([1, 100].map(|length| steps.windows(length).map(|steps| steps.iter().sum()).max().unwrap_or_default()))
 }
 
-/// The largest set that a history lists: 10,000 times in 100 series.
-fn largest_set() -> anyhow::Result<Value> {
+/// 10,000 times, the most that a history lists, in this many series.
+fn largest_set(count: i64) -> anyhow::Result<Value> {
     let start: DateTime<Utc> = "2026-01-01T00:00:00Z".parse()?;
     let text = |minutes: i64| (start + TimeDelta::minutes(minutes)).to_rfc3339_opts(SecondsFormat::Secs, true);
-    let times: Vec<Value> = (0..100).map(|series| json!([text(series * 101), text(series * 101 + 99), 100])).collect();
-    let last = text(99 * 101 + 99);
+    let length = 10_000 / count;
+    let series = |index: i64| json!([text(index * (length + 1)), text(index * (length + 1) + length - 1), length]);
+    let times: Vec<Value> = (0..count).map(series).collect();
+    let last = text(count * (length + 1) - 2);
     Ok(json!({"times": times, "lastLoss": {"run": {"at": last}, "time": last}}))
 }
 
@@ -176,20 +178,24 @@ fn paused_runtime() -> std::io::Result<tokio::runtime::Runtime> {
 }
 
 fn compare_outstanding() -> anyhow::Result<()> {
-    let sets = [json!({}), largest_set()?];
-    let mut runs = [Vec::new(), Vec::new()];
-    // In turn, so that a change of the machine's load affects both.
+    let sets = [json!({}), largest_set(1)?, largest_set(100)?];
+    let mut runs = [Vec::new(), Vec::new(), Vec::new()];
+    // In turn, so that a change of the machine's load affects all.
     for _ in 0..5 {
         for (set, runs) in sets.iter().zip(&mut runs) {
             runs.push(paused_runtime()?.block_on(measure_run_with(set))?);
         }
     }
-    let [none, most] = runs.map(|mut runs| {
+    let [none, regular, scattered] = runs.map(|mut runs| {
         runs.sort();
         runs[2]
     });
     println!("{:<48}{:>20}", "median of 5", "per run");
-    for (name, time) in [("no outstanding time", none), ("10,000 outstanding times in 100 series", most)] {
+    for (name, time) in [
+        ("no outstanding time", none),
+        ("10,000 outstanding times in one series", regular),
+        ("10,000 outstanding times in 100 series", scattered),
+    ] {
         println!("{name:<48}{:>8.2} ms{:>7.2} x", time.as_secs_f64() * 1000.0, time.div_duration_f64(none));
     }
     Ok(())
