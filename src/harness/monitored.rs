@@ -96,6 +96,10 @@ impl Sources for FixedSources {
         self.jobs.iter().find(|known| known.uid == job.uid).cloned()
     }
 
+    fn has_missed_deletion(&self, _: &Job) -> bool {
+        false
+    }
+
     fn findings(&self, job: &JobObject) -> JobFindings {
         Evidence::default().findings(job, self.now)
     }

@@ -165,7 +165,7 @@ impl WatchHandler {
         let unrecorded = unrecorded_run(job, owner.as_deref(), cronjobs.has_synced(), clock.wall());
         let is_listed = owner.is_some_and(|owner| owner.status.active.iter().any(|entry| entry.uid == job.uid));
         if is_listed || unrecorded.is_some() || (job.is_ours && !is_recorded) {
-            jobs.on_deleted(job, unrecorded);
+            jobs.on_deleted(job, unrecorded, clock.wall());
         } else if is_recorded {
             self.shared.monitor_io.pods.forget(&job.uid);
         }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use cronjob_controller::sandbox::call::{Subresource, Verb};
 use cronjob_controller::sandbox::faults::{Action, Fault, Hold, Release};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::controller::apis::APIS;
+use crate::controller::apis::{APIS, HISTORY};
 use crate::controller::world::{World, at, cronjob, cronjobs, jobs, volcano_cronjob, volcano_cronjobs, volcano_jobs};
 
 #[tokio::test(start_paused = true)]
@@ -292,6 +292,32 @@ async fn a_job_that_is_created_and_deleted_before_a_relist_does_not_stay_active(
         assert_eq!(status["lastScheduleTime"], "2026-03-01T10:00:00Z");
         assert!(status.get("active").is_none(), "{status}");
     }
+    world.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_succeeds_and_is_deleted_before_a_relist_is_not_reported_as_unfinished() {
+    let mut world = World::new("2026-03-01T09:59:50Z");
+    let mut every_time = cronjob("k", "0 * * * *", json!({}));
+    every_time["metadata"]["annotations"]["cronjob-controller.dev/missed-runs"] = json!("all");
+    world.create(&every_time).await;
+    world.start();
+    world.pass_until("2026-03-01T10:00:30Z").await;
+    let name = &world.job_names(jobs(), "k").await.remove(0);
+    world.sandbox.faults().install(Fault::refuse(500, None).on(Verb::List).on(Verb::Watch).resource("batch", "jobs"));
+    world.sandbox.cut_watches();
+    world.pass(Duration::from_secs(10)).await;
+    world.finish("default", name, "Complete").await;
+    world.delete(jobs(), "default", name).await;
+    world.sandbox.compact(u64::MAX);
+    world.sandbox.heal();
+    world.pass(Duration::from_secs(180)).await;
+
+    let stored = world.list(cronjobs()).await.remove(0);
+    let history: Value = serde_json::from_str(stored["metadata"]["annotations"][HISTORY].as_str().unwrap()).unwrap();
+    assert_eq!(history["runs"][0]["result"], "unknown", "{history}");
+    assert!(history["runs"][0].get("deleted").is_none(), "{history}");
+    assert!(history["outstanding"].get("times").is_none(), "{history}");
     world.end().await;
 }
 

@@ -68,6 +68,10 @@ impl Sources for Shared {
         self.jobs.find(job)
     }
 
+    fn has_missed_deletion(&self, job: &Job) -> bool {
+        self.jobs.has_missed_deletion(job)
+    }
+
     fn findings(&self, job: &JobObject) -> JobFindings {
         self.monitor_io.pods.evidence(None, [job]).findings(job, self.clock.wall())
     }
