@@ -148,6 +148,7 @@ fn regression_seeds_pass() {
         (12, 24),        // A run that Forbid held back fell into an outage.
         (28_720_505, 6), // Replace read a Job that had succeeded while the watch was blind.
         (41, 24),        // A manual run during a suspension was counted again after it had left the history.
+        (155, 24),       // A run that had replaced a Job started after its deadline, as it may.
     ]);
 }
 

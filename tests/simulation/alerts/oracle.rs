@@ -106,6 +106,14 @@ pub(super) fn judge(plan: &Plan<Alerts>, entries: &[Entry]) -> (Vec<Violation>, 
         let found = judge.messages().chain(judge.chat()).chain(judge.counts()).chain(judge.states(&mut tally));
         violations.extend(found.map(|(invariant, at, what)| Violation { invariant, at, about: about.clone(), what }));
     }
+    // Only a fault of the cluster holds alerts. The notice can wait for the sink, and the alarm outlasts the hold.
+    let sink_faults = Faults::of(receivers::event_outages(plan.chaos).chain(faults.0.iter().copied()).collect());
+    for &(at, _, _) in said.get(receivers::CONTROLLER).into_iter().flatten() {
+        if of_cluster.first_within(sink_faults.said_since(at).saturating_sub(ALERT_LIFETIME), at).is_none() {
+            let (about, what) = (receivers::CONTROLLER.to_owned(), "alerts are said to be held".to_owned());
+            violations.push(Violation { invariant: Invariant::NoFalseAlert, at, about, what });
+        }
+    }
     for episode in upheavals::episodes(plan.seed, plan.chaos) {
         let (from, to) = (episode.from, episode.from + upheavals::LENGTH);
         if faults.first_within(from.saturating_sub(DELIVERY), to).is_some() {

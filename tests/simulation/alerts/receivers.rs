@@ -11,6 +11,9 @@ use serde_json::{Value, json};
 use crate::engine::{Dice, MINUTE, Ms, Recorder, What};
 use crate::transport::{Reply, mock_transport};
 
+/// Stands in place of a CronJob in a notice that alerts are held.
+pub(super) const CONTROLLER: &str = "cronjob-controller";
+
 /// The receivers are down for the last minutes of each period.
 const PERIOD: Ms = 97 * MINUTE;
 const OUTAGE: Ms = 7 * MINUTE;
@@ -66,6 +69,11 @@ impl Receivers {
                 self.assert_was_down(&json()["data"]["receiver"]);
                 Vec::new()
             }
+            "alertmanager" if json()[0]["labels"]["alertname"] == "CronJobAlertsHeld" => Vec::new(),
+            "cloudevents" if json()["type"] == "dev.cronjob-controller.alerts.held" => {
+                vec![format!("event {CONTROLLER} held")]
+            }
+            "cloudevents" if json()["type"] == "dev.cronjob-controller.alerts.resumed" => Vec::new(),
             "alertmanager" => Vec::from_iter(json().as_array().unwrap().iter().map(|alert| {
                 let [name, namespace, cronjob] =
                     ["alertname", "namespace", "cronjob"].map(|label| alert["labels"][label].as_str().unwrap());

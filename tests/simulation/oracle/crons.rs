@@ -32,6 +32,7 @@ impl Oracle {
                 key,
                 versions: Versions::new(at, version),
                 gone: None,
+                replaced: None,
                 started: BTreeMap::new(),
                 named: BTreeMap::new(),
                 taken: BTreeSet::new(),

@@ -5,6 +5,9 @@ use super::facts::{End, Job, Policy, Version, Wall, is_due, text};
 use super::scene::{Cron, Key, Left, Started};
 use crate::engine::{Changed, Invariant, Ms};
 
+/// What the rule `replacement-outlasts-deadline` adds to a deadline: the Pods' grace period and five minutes.
+const REPLACEMENT_EXTENSION: Wall = (30 + 5 * 60) * 1000;
+
 impl Oracle {
     pub(super) fn on_job(&mut self, at: Ms, key: Key, changed: &Changed, gone: bool) {
         let mut job = Job::read(key.0, &changed.object);
@@ -120,13 +123,15 @@ impl Oracle {
             wrongs.push((Invariant::OnlyDueRuns, format!("the run of {text} is not due yet on any clock")));
         }
         let started = cron.started.keys().rev().take(5).copied();
+        let has_replaced_a_job = cron.replaced.is_some_and(|replaced| replaced >= due);
+        let extension = if has_replaced_a_job { REPLACEMENT_EXTENSION } else { 0 };
         let fits = |version: &Version| {
             let Some(schedule) = &version.schedule else { return false };
             // The chain may begin at an edit, or with a deadline at the start of its window, which matters where the clock goes back by
             // half an hour.
             let window = version.deadline_s.map(|deadline_s| due - deadline_s.saturating_mul(1000));
             let mut bases = started.clone().chain([version.base(), version.created]).chain(cron.floor).chain(window);
-            let in_time = version.deadline_s.is_none_or(|s| due > earliest - s.saturating_mul(1000));
+            let in_time = version.deadline_s.is_none_or(|s| due + extension > earliest - s.saturating_mul(1000));
             !version.suspend && !version.deleting && in_time && bases.any(|base| is_due(schedule, base, due))
         };
         let window = scene.times.window(at);

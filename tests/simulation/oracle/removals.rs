@@ -48,6 +48,9 @@ impl Oracle {
         let success = job.completed.filter(|_| is_seen).map(|completed| (completed, self.scene.times.term));
         if let Some(cron) = job.owner.as_ref().and_then(|uid| self.scene.crons.get_mut(uid)) {
             cron.cleaned = cron.cleaned.max(success);
+            if may_replace {
+                cron.replaced = Some(self.scene.times.latest_wall(at));
+            }
         }
         for (invariant, what) in wrongs {
             self.blame(invariant, at, key, what);

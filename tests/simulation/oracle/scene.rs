@@ -32,6 +32,8 @@ pub(super) struct Cron {
     pub(super) completions: BTreeSet<Wall>,
     /// The newest success whose Job a leader deleted, who therefore knows of it; and the term.
     pub(super) cleaned: Option<(Wall, u64)>,
+    /// The latest that a clock showed when a replica last deleted an unfinished Job under `Replace`.
+    pub(super) replaced: Option<Wall>,
     /// Nothing due at or before it is owed: somebody edited schedule or zone when a replica's clock showed this.
     pub(super) floor: Option<Wall>,
     /// When schedule or zone were last edited.

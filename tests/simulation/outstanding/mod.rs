@@ -232,6 +232,13 @@ fn each_lost_time_is_outstanding_until_it_has_run_or_is_dismissed() {
 
 #[test]
 #[ignore = "slow"]
+fn regression_seeds_pass() {
+    // A Job succeeded and was deleted while the watch was blind.
+    seeds::check_regressions::<Periods>(&[(30, 24)]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_few_days_reach_each_case_of_the_oracle() {
     let reached = seeds::cases_of::<Periods>(0..3, 24);
     let losses = ["missed", "failed run", "stopped run", "deleted run", "failed backfill", "stopped backfill"];

@@ -146,7 +146,7 @@ impl Oracle<'_> {
             if request.kind != Kind::Backfill && !self.times.is_calm(request.made) {
                 self.cases.count("request during a fault", name, request.made as Wall);
             }
-            found.extend(watched.check_done(name, id, self.schedule));
+            found.extend(watched.check_done(name, id, self.schedule, self.times.earliest_wall(at)));
         }
         found
     }
@@ -306,15 +306,21 @@ impl Watched {
         found
     }
 
-    /// The request `id`, which has just been stored as done, has left out no time.
-    fn check_done(&self, name: &str, id: &str, schedule: Schedule<'_>) -> Option<Finding> {
+    /// The request `id`, which has just been stored as done, has left out no time. No replica's clock was before
+    /// `earliest` when it decided that.
+    fn check_done(&self, name: &str, id: &str, schedule: Schedule<'_>, earliest: Wall) -> Option<Finding> {
         let request = &self.truth.requests[id];
         if request.kind == Kind::Backfill {
             let has_run = |time: &Wall| {
                 let mut runs = self.truth.periods.get(time).into_iter().flat_map(|period| &period.runs);
                 runs.any(|run| run.request.as_deref() == Some(id))
             };
-            let time = schedule(name, request.range.clone()).into_iter().find(|time| !has_run(time))?;
+            let times = schedule(name, request.range.clone());
+            let was_rejected_as_future = !times.iter().any(has_run) && times.last() > Some(&earliest);
+            if was_rejected_as_future {
+                return None;
+            }
+            let time = times.into_iter().find(|time| !has_run(time))?;
             return Some((Invariant::NoTimeForgotten, format!("backfill {id} is done without {}", text(time))));
         }
         let (time, period) = self.truth.periods.range(request.range.clone()).find(|(time, period)| {
