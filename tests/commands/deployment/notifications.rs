@@ -1,10 +1,12 @@
 //! The chart's values for receivers, the heartbeat and proxies.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use cronjob_controller::notify::ReceiverType;
 use serde_json::{Value, json};
 
 use crate::deployment::chart::{configuration, takes_its_flags};
-use crate::deployment::objects::{CHART, charted, object, parse, read, template, text};
+use crate::deployment::objects::{CHART, charted, charted_text, name, object, parse, read, rejection, template, text};
 use crate::support::process::run;
 
 pub(crate) const NOTIFYING: [&str; 6] = [
@@ -99,4 +101,50 @@ fn the_commands_get_the_links_without_the_receivers() {
     assert_eq!(parse(&configuration(&objects))[0]["notifications"]["links"], links);
     let shared = parse(text(&object(&objects, "ConfigMap/cronjob-controller")["data"]["config.yaml"]));
     assert_eq!(shared[0]["notifications"], json!({"clusterName": "prod", "links": links}));
+}
+
+const SLACK_URL: &str = "https://hooks.slack.example/services/made-up";
+
+#[test]
+#[ignore = "needs Helm"]
+fn the_slack_url_becomes_a_secret_and_a_default_receiver_of_the_replicas_and_the_watchdog() {
+    let value = format!("notifications.slackUrl={}", json!(format!("{SLACK_URL}\n")));
+    for others in [&[][..], &NOTIFYING[..]] {
+        let values = [&[r#"cronJobs="marked""#, &value], others].concat();
+        let objects = charted("cronjob-controller", &values);
+        let config = parse(&configuration(&objects)).remove(0);
+        let receivers = config["notifications"]["receivers"].as_array().unwrap();
+        assert_eq!(receivers.len(), if others.is_empty() { 1 } else { 3 });
+        let file = "/etc/cronjob-controller/receivers/slack/url";
+        assert_eq!(
+            receivers.last(),
+            Some(&json!({"name": "slack", "type": "slack", "default": true, "urlFile": file}))
+        );
+        for deployment in ["Deployment/cronjob-controller", "Deployment/cronjob-controller-watchdog"] {
+            let pod = &object(&objects, deployment)["spec"]["template"]["spec"];
+            assert_eq!(mounted(pod, file), "cronjob-controller-slack/url");
+        }
+
+        let encoded = STANDARD.encode(SLACK_URL);
+        assert_eq!(object(&objects, "Secret/cronjob-controller-slack")["data"], json!({"url": encoded}));
+        let with_hooks = parse(&charted_text("cronjob-controller", &values));
+        let has_url = |object: &&Value| ["made-up", &encoded].iter().any(|form| object.to_string().contains(form));
+        assert_eq!(Vec::from_iter(with_hooks.iter().filter(has_url).map(name)), ["Secret/cronjob-controller-slack"]);
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn an_unusable_slack_url_is_rejected_without_being_printed() {
+    let with = |other: &str| format!(r#"notifications.slackUrl="{SLACK_URL}",{other}"#);
+    for (values, field) in [
+        (r#"notifications.slackUrl="hooks.slack.example/made-up""#.to_owned(), "notifications.slackUrl: must be"),
+        (format!(r#"notifications.slackUrl="{SLACK_URL} {SLACK_URL}""#), "notifications.slackUrl: must be"),
+        (format!(r#"notifications.slackUrl=["{SLACK_URL}"]"#), "slackUrl"),
+        (with(r#"notifications.receivers=[{"name":"slack","type":"slack","secretName":"a"}]"#), "receivers[0].name"),
+        (with(r#"config={"notifications":{"clusterName":"a"}}"#), "config.notifications cannot be combined"),
+    ] {
+        let error = rejection(&values);
+        assert!(error.contains(field) && !error.contains("made-up"), "{values}: {error}");
+    }
 }

@@ -187,7 +187,8 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
         let mut command = Command::new(&helm);
         command.env_clear().env("HOME", plane.path("")).env("KUBECONFIG", plane.admin_kubeconfig()).current_dir(root());
         let output = command.args([verb, "green", CHART, "--namespace=green"]).args(flags).output().unwrap();
-        if output.status.success() { Ok(()) } else { Err(spoken(&output).1) }
+        let (notes, errors) = spoken(&output);
+        if output.status.success() { Ok(notes) } else { Err(errors) }
     };
     let has_flag = |flag: &str| plane.kubectl_ok(&["get", "deployments", "-n", "green", "-o", "json"]).contains(flag);
     run("install", &["--create-namespace", "--set=cronJobs=none"]).unwrap();
@@ -211,6 +212,14 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
     assert!(error.contains(UNDER_GITOPS), "{error}");
     run("upgrade", &["--set=cronJobs=all,notifications.allowNoReceivers=true"]).unwrap();
     run("upgrade", &["--set=cronJobs=marked"]).unwrap();
+
+    let slack = "--set=cronJobs=none,observe=all,notifications.slackUrl=https://hooks.slack.example/made-up";
+    let notes = run("upgrade", &[slack]).unwrap();
+    assert!(notes.contains("notify test slack") && !notes.contains("made-up"), "{notes}");
+    let error = run("upgrade", &["--set=cronJobs=marked"]).unwrap_err();
+    assert!(error.contains("notifications.slackUrl") && error.contains("allowNoReceivers"), "{error}");
+    run("upgrade", &["--reset-then-reuse-values", "--set=cronJobs=marked"]).unwrap();
+    assert!(["--observe=all", "--watchdog=", "green-cronjob-controller-slack"].into_iter().all(has_flag));
 }
 
 /// Tries an install with a watchdog in the namespace `tight`, beside a quota with these `hard` limits.

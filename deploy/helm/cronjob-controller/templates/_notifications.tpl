@@ -1,3 +1,17 @@
+{{- define "cc.slackSecretName" -}}
+{{- include "cc.fullname" . }}-slack
+{{- end -}}
+
+{{- /* The value notifications.slackUrl, or nothing. It is checked here because an error of the schema would print it. */ -}}
+{{- define "cc.slackUrl" -}}
+{{- with (.Values.notifications).slackUrl -}}
+{{- if not (regexMatch `^https?://[^\s/]\S*$` (trim .)) -}}
+{{- fail "notifications.slackUrl: must be one URL that begins with https:// or http://" -}}
+{{- end -}}
+{{- trim . -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* YAML with the section "config" of the configuration file, and the "volumes" and "mounts" that it refers to. */ -}}
 {{- define "cc.notifications" -}}
 {{- $values := .Values.notifications | default dict -}}
@@ -5,7 +19,16 @@
 {{- $receivers := list -}}
 {{- $secrets := list -}}
 {{- $names := dict -}}
-{{- range $index, $receiver := $values.receivers -}}
+{{- $wanted := $values.receivers | default list -}}
+{{- if include "cc.slackUrl" . -}}
+{{- range $index, $receiver := $wanted -}}
+{{- if eq .name "slack" -}}
+{{- fail (printf "notifications.receivers[%d].name: \"slack\" is the receiver of notifications.slackUrl; choose another name, or remove that value" $index) -}}
+{{- end -}}
+{{- end -}}
+{{- $wanted = append $wanted (dict "name" "slack" "type" "slack" "secretName" (include "cc.slackSecretName" .) "default" true) -}}
+{{- end -}}
+{{- range $index, $receiver := $wanted -}}
 {{- if or (eq .name "none") (hasKey $names .name) -}}
 {{- fail (printf "notifications.receivers[%d].name: %q is reserved or used twice" $index .name) -}}
 {{- end -}}
