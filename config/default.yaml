@@ -45,7 +45,7 @@ controllers:
   runHistory: true
   # Store the termination messages of failed containers in the run history. They may hold secrets, which anyone who can read the CronJob would see
   storeTerminationMessages: false
-  # Let the Job controller create Pods only as fast as their scheduler takes them, and at least 10 a second, so that a burst does not fill the scheduler's queue
+  # Let the Job controller create Pods only as fast as their scheduler takes them, so that a burst does not fill the scheduler's queue. It does not hold them back to fewer than 20 Pods, or 10 new Jobs, a second
   waitForScheduler: true
 # Feature gates, as comma-separated NAME=true|false pairs
 featureGates: {}

@@ -37,7 +37,7 @@ pub(super) struct ControllerArgs {
     ///
     /// A CronJob stops counting once it only has results left to record. With a value of 96 or more, it usually also
     /// stops counting while the request for its Job is queued, unless it is time-sensitive, as when it runs every
-    /// minute. Raising the value does not create Jobs faster. See docs/operate/bursts.md.
+    /// minute. Raising the value does not create Jobs faster. See docs/reference/load.md.
     #[arg(long, value_name = "N", default_value = "256", value_parser = parse_syncs, visible_alias = "worker-threads-for-cronjob")]
     pub(super) concurrent_cron_job_syncs: usize,
 

@@ -30,7 +30,7 @@ Examples:
     cronjob-controller run --cronjob-controller=marked --config config.yaml
   Record the runs of the built-in controller, and start none (docs/start/install.md):
     cronjob-controller run --cronjob-controller=none --observe=all
-  Read-only, reporting differences from the active controller (docs/start/install.md):
+  Read-only, reporting differences from the active controller (docs/start/replace.md):
     cronjob-controller run --shadow --shadow-report differences.jsonl
 
 Each flag can also be set by an environment variable, CRONJOB_CONTROLLER_ and the flag in capitals

@@ -162,3 +162,12 @@ fn each_named_rule_has_a_test() {
         assert!(tests.iter().any(has_test), "no test and no file of tests is named after {rule}");
     }
 }
+
+#[test]
+fn the_readme_and_the_way_to_a_first_adoption_stay_short() {
+    let words = |page: &str| fs::read_to_string(root().join(page)).unwrap().split_whitespace().count();
+    assert!(words("README.md") <= 1_000, "{}", words("README.md"));
+    let way: usize =
+        ["README.md", "docs/concepts.md", "docs/start/install.md", "docs/start/adopt.md"].map(words).iter().sum();
+    assert!(way <= 3_000, "{way}");
+}

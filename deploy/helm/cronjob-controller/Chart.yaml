@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cronjob-controller
-description: Starts the Jobs of Kubernetes' and Volcano's CronJobs, in the place of the built-in controllers
+description: Alerts you when a Kubernetes or Volcano CronJob fails, misses a run or gets stuck, and can run CronJobs beside or in place of the built-in controllers
 type: application
 version: 0.10.0
 appVersion: 0.10.0
@@ -10,9 +10,9 @@ home: https://github.com/cronjob-controller/cronjob-controller
 sources:
   - https://github.com/cronjob-controller/cronjob-controller
 icon: https://raw.githubusercontent.com/cronjob-controller/cronjob-controller/main/docs/icon.svg
-keywords: [kubernetes, cronjob, volcano, scheduler]
+keywords: [kubernetes, cronjob, volcano, scheduler, alerting]
 annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/links: |
-    - name: Operations
+    - name: Runbooks
       url: https://github.com/cronjob-controller/cronjob-controller/blob/main/docs/operations.md

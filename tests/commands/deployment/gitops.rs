@@ -1,4 +1,4 @@
-//! The recipes of the GitOps guide, as far as Helm, kustomize and an API server can check them.
+//! The recipes of the guides for GitOps, as far as Helm, kustomize and an API server can check them.
 
 use std::fs;
 
@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use crate::deployment::objects::{NAMESPACE, charted_text, files, kustomized, names, object, parse, read};
 use crate::support::controlplane::{ControlPlane, Options};
 
-/// The guide's YAML block that has this top-level field with this value, or with any if it is null.
+/// The guides' YAML block that has this top-level field with this value, or with any if it is null.
 fn example(field: &str, value: &Value) -> Value {
-    let guide = read("docs/guides/gitops.md");
-    let mut blocks = guide.split("```yaml\n").skip(1).flat_map(|rest| parse(rest.split("```").next().unwrap()));
+    let guides = ["gitops", "argo-cd", "flux"].map(|name| read(&format!("docs/guides/{name}.md"))).concat();
+    let mut blocks = guides.split("```yaml\n").skip(1).flat_map(|rest| parse(rest.split("```").next().unwrap()));
     blocks.find(|block| block.get(field).is_some_and(|found| value.is_null() || found == value)).unwrap()
 }
 
@@ -25,6 +25,16 @@ fn the_helm_release_has_a_watchdog_and_keeps_the_hook() {
     let text = charted_with(&example("kind", &json!("HelmRelease"))["spec"]["values"]);
     assert!(text.contains("helm.sh/hook"));
     assert!(names(&parse(&text)).contains("Deployment/cronjob-controller-watchdog"));
+}
+
+#[test]
+fn the_helm_release_takes_its_chart_from_one_commit() {
+    let (release, source) = (example("kind", &json!("HelmRelease")), example("kind", &json!("GitRepository")));
+    let reference = &release["spec"]["chart"]["spec"]["sourceRef"];
+    for field in ["name", "namespace"] {
+        assert_eq!(reference[field], source["metadata"][field]);
+    }
+    assert_eq!(source["spec"]["ref"], json!({"commit": "COMMIT"}));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::node::client::Node;
 /// The code blocks in this language between a heading and the next one.
 pub(crate) fn blocks(page: &str, heading: &str, language: &str) -> Vec<String> {
     let text = read(page);
-    let (_, rest) = text.split_once(&format!("## {heading}\n")).unwrap_or_else(|| panic!("{page} lacks {heading:?}"));
+    let (_, rest) = text.split_once(&format!("# {heading}\n")).unwrap_or_else(|| panic!("{page} lacks {heading:?}"));
     blocks_in(rest.split("\n##").next().unwrap(), language)
 }
 

@@ -6,56 +6,60 @@
 use std::fs;
 use std::process::Command;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::node::client::{Node, has_condition, name};
-use crate::node::installation::{self, JOB_CONTROLLER, NAME, NAMESPACE};
-use crate::node::manual::{all_commands, blocks, commands, run};
+use crate::node::installation::{self, CHART, NAME, NAMESPACE};
+use crate::node::manual::{all_commands, blocks, commands};
 use crate::node::receiver::Receiver;
+use crate::node::starts::next_minute;
 use crate::node::workload::{cronjob, pod_spec};
 use crate::support::process::text;
 
 const PAGE: &str = "README.md";
+const INSTALL: &str = "Get the first alert";
 const REGISTRY: &str = "localhost/readme";
+const VARIABLES: [&str; 2] = ["REGISTRY", "WEBHOOK"];
 
 pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
-    let receiver = Receiver::start(&node.create_namespace("readme"));
-    let variables = format!("REGISTRY={REGISTRY} WEBHOOK={} HEARTBEAT={}", receiver.url, receiver.heartbeat_url());
-    let setup = format!("{variables}; docker() {{ echo docker $*; }}; cargo() {{ :; }}; trap 'rm -f values.yaml' EXIT");
+    let workloads = node.create_namespace("readme");
+    let receiver = Receiver::start(&workloads);
+    let variables = format!("REGISTRY={REGISTRY} WEBHOOK={}", receiver.url);
+    let setup = format!("{variables}; docker() {{ echo docker $*; }}; cargo() {{ :; }}");
+    let run = |block: &str| node.run("zsh", &["-f", "-euo", "pipefail", "-c", &format!("{setup}\n{block}")]);
     let image = format!("{REGISTRY}/{NAME}:{}", env!("CARGO_PKG_VERSION"));
     node.import_controller(&image);
     node.run("ctr", &["images", "tag", "localhost/busybox:1", "docker.io/library/busybox:1.37"]);
 
-    let [install] = commands(PAGE, "Get the first alert");
-    let output = run(node, &setup, &install);
-    assert!(output.contains(&format!("-t {image} .\ndocker push {image}\n")), "{output}");
+    let [install, ask] = commands(PAGE, INSTALL);
+    let output = run(&install);
+    assert!(output.contains(&format!("--push -t {image} .\n")) && !output.contains(&receiver.url), "{output}");
+    run(&ask);
     let alert = node.wait_for("the first alert", || receiver.messages().into_iter().next());
-    let [shown] = <[String; 1]>::try_from(blocks(PAGE, "What you get", "text")).unwrap();
+    let [shown] = <[String; 1]>::try_from(blocks(PAGE, NAME, "text")).unwrap();
     assert!(shown.lines().all(|line| alert.lines().any(|it| it == line)), "{alert}");
-
-    let [ask] = commands(PAGE, "Ask why");
-    let output = run(node, &setup, &ask);
+    let output = run(&ask);
     assert!(output.contains("Failing") && output.contains("exited with code 3"), "{output}");
 
-    let [upgrade, adopt, release] = commands(PAGE, "Adopt what needs speed or policies");
-    run(node, &setup, &upgrade);
-    node.wait_for("a leader that runs CronJobs", || {
-        installation::lease_holder(node).filter(|holder| !holder.ends_with("_observer"))
-    });
-    run(node, &setup, &adopt);
+    let [adopt, release] = commands(PAGE, "Adopt a CronJob");
+    run(&adopt);
+    let adopted_at = next_minute();
     node.wait_until("a failed run of the adopted canary", || {
-        let jobs = node.list(&["jobs"]);
-        jobs.iter().any(|job| job["spec"]["managedBy"] == JOB_CONTROLLER && has_condition(job, "Failed"))
+        let is_later = |job: &Value| name(job).rsplit('-').next().unwrap().parse::<i64>().unwrap() >= adopted_at;
+        node.list(&["jobs"]).iter().any(|job| is_later(job) && has_condition(job, "Failed"))
     });
-    run(node, &setup, &release);
-    the_watchdog_finds_the_leader(&node.in_namespace(NAMESPACE));
+    run(&release);
+    let system = node.in_namespace(NAMESPACE);
+    the_watchdog_finds_the_leader(&system);
     // The incident has lasted through the upgrade, the adoption and the release.
     let deletion = node.wait_for("the end of the incident", || receiver.messages().into_iter().nth(1));
     assert!(deletion.starts_with("CronJob `default/canary` *was deleted*"), "{deletion}");
     assert_eq!(receiver.messages(), [alert, deletion]);
-    unchanged_cronjobs_bring_their_error_lines(&node.in_namespace("readme"), &receiver);
 
-    node.in_namespace(NAMESPACE).kubectl(&["delete", "secret", "team", "monitor"]);
+    system.helm(&["upgrade", NAME, CHART, "--wait", "--reset-then-reuse-values", "--set=readLogs=true"]);
+    installation::wait_for_replicas(node, &image);
+    unchanged_cronjobs_bring_their_error_lines(&workloads, &receiver);
+
     installation::uninstall(node);
     node.kubectl(&["delete", "namespace", "readme", "--wait=false"]);
 }
@@ -106,13 +110,6 @@ fn unchanged_cronjobs_bring_their_error_lines(node: &Node, receiver: &Receiver) 
     node.kubectl(&["delete", "cronjobs", "--all", "--cascade=foreground", "--timeout=3m"]);
 }
 
-/// The blocks that install and upgrade the chart, each with the variables that it needs.
-fn helm_blocks() -> [(String, [&'static str; 2]); 2] {
-    let [install] = commands(PAGE, "Get the first alert");
-    let [upgrade, _adopt, _release] = commands(PAGE, "Adopt what needs speed or policies");
-    [(install, ["REGISTRY", "WEBHOOK"]), (upgrade, ["REGISTRY", "HEARTBEAT"])]
-}
-
 /// An interactive shell that reads no startup files.
 type Shell = [&'static str; 3];
 
@@ -120,26 +117,17 @@ const BASH: Shell = ["bash", "--norc", "-i"];
 /// The default shell of macOS.
 const ZSH: Shell = ["zsh", "-f", "-i"];
 
-/// Each prints its name and its arguments. `kubectl create` fails, as it does for an object that exists.
+/// Each prints its name and its arguments.
 const STAND_INS: &str = r#"
 called() { printf '%s|' "$@"; echo; }
 cargo() { called cargo "$@"; }
 docker() { called docker "$@"; }
 helm() { called helm "$@"; }
-kubectl() { called kubectl "$@"; [[ $* != *create* ]]; }
+kubectl() { called kubectl "$@"; }
 "#;
 
-/// What a pasted block has done.
-#[derive(Debug, Default, PartialEq)]
-struct Effects {
-    /// The lines that [`STAND_INS`] printed.
-    calls: Vec<String>,
-    /// The text of `values.yaml`.
-    values: Option<String>,
-}
-
-/// Types a block into an interactive shell, which goes on after an error.
-fn paste(shell: Shell, block: &str, variables: &[&str]) -> Effects {
+/// Types a block into an interactive shell, which goes on after an error. Returns the lines that [`STAND_INS`] printed.
+fn paste(shell: Shell, block: &str, variables: &[&str]) -> Vec<String> {
     let folder = tempfile::tempdir().unwrap();
     let input = folder.path().join("input");
     fs::write(&input, format!("{STAND_INS}\n{block}\necho end\n")).unwrap();
@@ -153,47 +141,39 @@ fn paste(shell: Shell, block: &str, variables: &[&str]) -> Effects {
     let Some(calls) = printed.strip_suffix("end\n") else {
         panic!("{shell:?} did not reach the end of this block:\n{block}\n{errors}");
     };
-    let values = fs::read_to_string(folder.path().join("values.yaml")).ok();
-    Effects { calls: calls.lines().map(str::to_owned).collect(), values }
+    calls.lines().map(str::to_owned).collect()
 }
 
-fn assert_an_unset_variable_stops_each_block(shell: Shell) {
-    for (block, variables) in helm_blocks() {
-        for only in variables {
-            assert_eq!(paste(shell, &block, &[only]), Effects::default(), "with only {only}:\n{block}");
-        }
+fn assert_helm_needs_both_variables_and_the_image(shell: Shell) {
+    let [install, _ask] = commands(PAGE, INSTALL);
+    let reaches_helm =
+        |block: &str, variables: &[&str]| paste(shell, block, variables).iter().any(|call| call.starts_with("helm|"));
+    assert!(reaches_helm(&install, &VARIABLES));
+    for only in VARIABLES {
+        assert!(!reaches_helm(&install, &[only]), "with only {only}");
     }
+    assert!(!reaches_helm(&format!("docker() {{ false; }}\n{install}"), &VARIABLES));
 }
 
 #[test]
-fn a_block_with_an_unset_variable_does_nothing() {
-    assert_an_unset_variable_stops_each_block(BASH);
+fn an_unset_variable_or_a_failed_build_stops_the_install() {
+    assert_helm_needs_both_variables_and_the_image(BASH);
 }
 
 #[test]
 #[ignore = "needs zsh"]
-fn a_block_with_an_unset_variable_does_nothing_in_zsh() {
-    assert_an_unset_variable_stops_each_block(ZSH);
-}
-
-#[test]
-fn a_block_reaches_helm_when_it_is_pasted_again() {
-    for (block, variables) in helm_blocks() {
-        let Effects { calls, values } = paste(BASH, &block, &variables);
-        assert!(calls.iter().any(|call| call.starts_with("helm|")), "{calls:?}");
-        assert!(values.unwrap().contains("cronJobs: "), "{block}");
-    }
+fn an_unset_variable_or_a_failed_build_stops_the_install_in_zsh() {
+    assert_helm_needs_both_variables_and_the_image(ZSH);
 }
 
 #[test]
 #[ignore = "needs zsh"]
 fn every_block_does_the_same_in_zsh_as_in_bash() {
-    let variables = ["REGISTRY", "WEBHOOK", "HEARTBEAT"];
     let blocks = all_commands(PAGE);
     assert!(!blocks.is_empty());
     for block in blocks {
-        let in_bash = paste(BASH, &block, &variables);
-        assert!(!in_bash.calls.is_empty(), "no stand-in was called:\n{block}");
-        assert_eq!(paste(ZSH, &block, &variables), in_bash, "{block}");
+        let in_bash = paste(BASH, &block, &VARIABLES);
+        assert!(!in_bash.is_empty(), "no stand-in was called:\n{block}");
+        assert_eq!(paste(ZSH, &block, &VARIABLES), in_bash, "{block}");
     }
 }

@@ -10,7 +10,6 @@ use crate::node::replica;
 
 const SCRIPT: &str =
     "#!/bin/sh\nhead -c \"$CONTENT_LENGTH\" >>/www/requests\nprintf 'Content-Type: text/plain\\n\\nok'\n";
-const HEARTBEAT_SCRIPT: &str = "#!/bin/sh\nprintf 'Content-Type: text/plain\\n\\nOK'\n";
 
 pub(crate) struct Receiver {
     node: Node,
@@ -19,12 +18,10 @@ pub(crate) struct Receiver {
 
 impl Receiver {
     pub(crate) fn start(node: &Node) -> Self {
-        for (name, text) in [("hook", SCRIPT), ("beat", HEARTBEAT_SCRIPT)] {
-            let script = node.directory().join("cgi-bin").join(name);
-            fs::create_dir_all(script.parent().unwrap()).unwrap();
-            fs::write(&script, text).unwrap();
-            fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
-        }
+        let script = node.directory().join("cgi-bin/hook");
+        fs::create_dir_all(script.parent().unwrap()).unwrap();
+        fs::write(&script, SCRIPT).unwrap();
+        fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
         let container = json!({
             "name": "main", "image": "localhost/busybox:1", "command": ["httpd", "-f", "-p", "8080", "-h", "/www"],
             "volumeMounts": [{"name": "www", "mountPath": "/www"}],
@@ -34,10 +31,6 @@ impl Receiver {
         node.create(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "receiver"}, "spec": spec}));
         let pod = node.wait_for("the receiver", || Some(node.get("pod/receiver")).filter(replica::is_ready));
         Self { node: node.clone(), url: format!("http://{}:8080/cgi-bin/hook", string(&pod["status"]["podIP"])) }
-    }
-
-    pub(crate) fn heartbeat_url(&self) -> String {
-        self.url.replace("/hook", "/beat")
     }
 
     /// The texts of the messages so far.

@@ -8,7 +8,7 @@ use crate::node::manual::{commands, run};
 use crate::node::workload::cronjob;
 use crate::support::process::text;
 
-const PAGE: &str = "docs/start/install.md";
+const PAGE: &str = "docs/operate/namespaces.md";
 const REGISTRY: &str = "localhost/team";
 const GROUP: &str = "shop-team";
 const NAMESPACES: [&str; 2] = ["shop", "billing"];
@@ -27,7 +27,7 @@ pub(crate) fn a_team_installs_with_the_role_that_the_manual_prints(node: &Node) 
         text(&output.stderr)
     };
 
-    let [grant, install] = commands(PAGE, "Install for some namespaces");
+    let [grant, install] = commands(PAGE, "Install as a team");
     let errors = errors_of(&install);
     assert!(errors.contains("attempting to grant RBAC permissions not currently held"), "{errors}");
     run(node, &as_team, &format!("helm uninstall {NAME} -n shop --no-hooks --wait"));

@@ -1,5 +1,5 @@
-//! From the last release, installed with its own chart, to this version and back. Throughout, CronJobs run every
-//! minute, one Job keeps running and one incident is open.
+//! From the last release, installed with its own chart, to this version, back, and to this version again. Throughout,
+//! CronJobs run every minute, one Job keeps running and one incident is open.
 
 use std::fs;
 
@@ -35,21 +35,18 @@ pub(crate) fn an_upgrade_and_a_rollback_lose_and_repeat_nothing(node: &Node) {
     assert!(alert.contains("`upgrade/broken` *failed*"), "{alert}");
     wait_for_containers(node, &SCHEDULED, next_minute());
 
-    wait_for_the_end_of_a_minute(node);
-    system.helm(&["upgrade", NAME, CHART, "--reuse-values", "--set-string=image.tag=upgraded"]);
-    installation::wait_for_replicas(node, &new_image);
-    wait_for_one_watchdog(&system, &new_image);
-    wait_for_containers(node, &SCHEDULED, next_minute());
-    assert_only_broken_fails(&node.cron(&["list", "--output=json"]).0);
-    assert_eq!(receiver.messages(), std::slice::from_ref(&alert));
-
-    wait_for_the_end_of_a_minute(node);
-    system.helm(&["rollback", NAME, "1"]);
-    installation::wait_for_replicas(node, &old_image);
-    wait_for_one_watchdog(&system, &old_image);
-    wait_for_containers(node, &SCHEDULED, next_minute());
-    assert_only_broken_fails(&run_released(&["list", "--output=json"]));
-    assert_eq!(receiver.messages(), [alert]);
+    let upgrade = ["upgrade", NAME, CHART, "--reset-then-reuse-values", "--set-string=image.tag=upgraded"];
+    for (command, image) in [(&upgrade[..], &new_image), (&["rollback", NAME, "1"], &old_image), (&upgrade, &new_image)]
+    {
+        wait_for_the_end_of_a_minute(node);
+        system.helm(command);
+        installation::wait_for_replicas(node, image);
+        wait_for_one_watchdog(&system, image);
+        wait_for_containers(node, &SCHEDULED, next_minute());
+        assert_only_broken_fails(&run_released(&["list", "--output=json"]));
+        assert_only_broken_fails(&node.cron(&["list", "--output=json"]).0);
+        assert_eq!(receiver.messages(), std::slice::from_ref(&alert));
+    }
 
     finish_the_slow_job(node);
     assert_every_run_is_recorded_once(node);

@@ -1,4 +1,4 @@
-# Beside the controller in charge, which it only watches (docs/start/install.md): one replica without an election, under a role that
+# Beside the controller in charge, which it only watches (docs/start/replace.md): one replica without an election, under a role that
 # cannot write. In a namespace of its own, so that it goes with it: kubectl delete -k deploy/kustomize/overlays/shadow
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
