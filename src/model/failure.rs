@@ -148,10 +148,10 @@ impl ApiFailure {
         self.code == 0 && !self.is_withheld() && !self.is_withdrawn()
     }
 
-    /// Whether a create request may have succeeded nevertheless: there was no response, or the API server or a proxy
+    /// Whether a write may have succeeded nevertheless: there was no response, or the API server or a proxy
     /// timed out. An "Internal error", such as a webhook that cannot be called, occurs before the API server stores
     /// anything.
-    pub fn may_have_created(&self) -> bool {
+    pub fn may_have_been_applied(&self) -> bool {
         self.is_ambiguous() || self.code >= 500 && !self.message.unmasked().starts_with("Internal error occurred: ")
     }
 }

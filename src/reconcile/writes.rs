@@ -5,14 +5,16 @@
 //! [`BELIEVED_FOR`].
 
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
 
 use super::cache::JobCache;
-use crate::model::{CronJob, CronJobStatus, Job, ObjectKey, Uid, WallTime, compare_versions, is_newer_than_cached};
+use crate::model::{
+    CronJob, CronJobStatus, Job, JobResult, ObjectKey, Uid, WallTime, compare_versions, is_newer_than_cached,
+};
 use crate::plan::CronJobObject;
 
 /// How long a pending write overrides a cache that does not show it.
@@ -28,14 +30,20 @@ pub(super) struct PendingWrites {
     /// Deleted Jobs that the cache still shows, or that the status still lists.
     deleted: BTreeSet<Uid>,
     /// Boxed, because few CronJobs have any.
-    checked: Option<Box<Checked>>,
+    doubts: Option<Box<Doubts>>,
     /// A `lastSuccessfulTime` that is not written yet. Its Job may be gone by the next reconcile.
     success: Option<WallTime>,
 }
 
-/// Cached Jobs that `status.active` does not list and that were already checked on the API server.
+/// Jobs whose state the cache has left in doubt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Checked(BTreeSet<Uid>);
+struct Doubts {
+    /// Cached Jobs that `status.active` does not list and that were already checked on the API server.
+    checked: BTreeSet<Uid>,
+    /// Active Jobs whose deletion ended with an unknown result: the outcome of their runs if it was applied, and when
+    /// it was sent.
+    deletions: BTreeMap<Uid, (JobResult, WallTime)>,
+}
 
 /// What the API server returned for the CronJob after the cache showed `version`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,10 +128,10 @@ impl PendingWrites {
         // Read the version before the Jobs, so that it is never newer than the list.
         let version = if self.created.is_empty() { None } else { cache.version() };
         let mut children = cache.children(&cronjob.uid);
-        if self.deleted.is_empty() && self.checked.is_none() && self.created.is_empty() {
+        if self.deleted.is_empty() && self.doubts.is_none() && self.created.is_empty() {
             return (children, None);
         }
-        self.forget_cached(&children, version.as_deref(), &cronjob.status);
+        self.forget_cached(&children, version.as_deref(), &cronjob.status, now);
         let expired = self.created.extract_if(.., |created| !is_recent(created.since, now));
         let lost = expired.filter(|created| !created.deleted).filter_map(|created| created.job.scheduled_time).max();
         self.created.shrink_to_fit();
@@ -136,16 +144,17 @@ impl PendingWrites {
     }
 
     /// Forgets the writes that the cache has caught up with. `children` are the cached Jobs as of `version`.
-    fn forget_cached(&mut self, children: &[Arc<Job>], version: Option<&str>, status: &CronJobStatus) {
+    fn forget_cached(&mut self, children: &[Arc<Job>], version: Option<&str>, status: &CronJobStatus, now: WallTime) {
         let shown: BTreeSet<&Uid> = children.iter().map(|child| &child.uid).filter(|uid| self.knows(uid)).collect();
         let listed: BTreeSet<&Uid> = status.active.iter().map(|entry| &entry.uid).collect();
         let is_visible = |uid: &Uid| shown.contains(uid) || listed.contains(uid);
         let late = self.created.iter().filter(|created| created.deleted).map(|created| created.job.uid.clone());
         // Rebuilt, because an emptied set would keep its allocation.
         self.deleted = std::mem::take(&mut self.deleted).into_iter().chain(late).filter(is_visible).collect();
-        self.checked.take_if(|checked| {
-            checked.0.retain(|uid| shown.contains(uid));
-            checked.0.is_empty()
+        self.doubts.take_if(|doubts| {
+            doubts.checked.retain(|uid| shown.contains(uid));
+            doubts.deletions.retain(|_, (_, sent)| is_recent(*sent, now));
+            doubts.checked.is_empty() && doubts.deletions.is_empty()
         });
         self.created.retain(|Created { job, .. }| {
             let order = version.and_then(|version| compare_versions(version, &job.resource_version));
@@ -184,13 +193,24 @@ impl PendingWrites {
         }
     }
 
+    /// Records a deletion that may have been applied. It would end the Job's run with `result`.
+    pub(super) fn on_unconfirmed_deletion(&mut self, uid: &Uid, result: JobResult, now: WallTime) {
+        self.doubts.get_or_insert_default().deletions.insert(uid.clone(), (result, now));
+    }
+
+    /// The result that was passed to [`Self::on_unconfirmed_deletion`] for this Job.
+    pub(super) fn unconfirmed_deletion(&self, uid: &Uid) -> Option<JobResult> {
+        let (result, _) = self.doubts.as_ref()?.deletions.get(uid)?;
+        Some(*result)
+    }
+
     pub(super) fn was_checked(&self, uid: &Uid) -> bool {
-        self.checked.as_ref().is_some_and(|checked| checked.0.contains(uid))
+        self.doubts.as_ref().is_some_and(|doubts| doubts.checked.contains(uid))
     }
 
     /// Records that the Job was checked on the API server. Returns true the first time.
     pub(super) fn on_checked(&mut self, uid: &Uid) -> bool {
-        self.checked.get_or_insert_default().0.insert(uid.clone())
+        self.doubts.get_or_insert_default().checked.insert(uid.clone())
     }
 }
 

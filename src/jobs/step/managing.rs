@@ -200,7 +200,7 @@ impl Step<'_> {
                 self.memory.on_pod_created(pod, self.now);
             }
             Err(failure) => {
-                if failure.may_have_created() {
+                if failure.may_have_been_applied() {
                     self.memory.mark_caches_stale();
                 }
                 self.outcome.tally.pods_not_created += 1;

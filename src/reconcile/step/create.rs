@@ -10,7 +10,7 @@ use super::coordination::{report_creation, take_slot};
 use super::entries::{observe_entry_gone, report_stale_entry};
 use super::inputs::Inputs;
 use super::job_of;
-use super::outcomes::{add_active, observe, observe_deleted, observe_end};
+use super::outcomes::{add_active, observe, observe_deleted, observe_end, on_failed_deletion};
 use super::outputs::Outputs;
 use super::phase::{Flow, Handoff, Next, PhaseContext, Purpose, Starting, Stop};
 use super::priority::deadline_of;
@@ -184,6 +184,7 @@ fn on_replaced_deleted(
         }
         Err(failure) if failure.is_withdrawn() => Break(decide_again(cx, starting)),
         Err(failure) => {
+            on_failed_deletion(cx, job, JobResult::Replaced, &failure);
             let text = format!("could not replace job {}", job.key).into();
             Break(cx.outputs.fail(StepError { text, ..StepError::of(&failure) }))
         }
@@ -232,7 +233,7 @@ fn on_created(cx: &mut PhaseContext<'_, '_>, starting: Starting<'_>, response: R
     };
     // After `AlreadyExists`, the Job may be this run's own until a GET shows otherwise: an earlier create request
     // may have been applied late.
-    let is_unconfirmed = failure.may_have_created() || failure.is_already_exists();
+    let is_unconfirmed = failure.may_have_been_applied() || failure.is_already_exists();
     match run {
         RunId::Scheduled(at) if is_unconfirmed => cx.drafts.memory.runs.note(*at, Observation::Unconfirmed),
         _ => cx.drafts.memory.requests_confirmed &= !is_unconfirmed,

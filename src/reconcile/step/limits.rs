@@ -9,7 +9,7 @@ use chrono::{SubsecRound, TimeDelta};
 use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::job_of;
-use super::outcomes::observe_deleted;
+use super::outcomes::{observe_deleted, on_failed_deletion};
 use super::outputs::Outputs;
 use super::phase::{Flow, Handoff, Next, Phase, PhaseContext, Purpose};
 use super::requested::requested_run;
@@ -130,6 +130,7 @@ fn on_overdue_deleted(cx: &mut PhaseContext<'_, '_>, job: &Arc<Job>, response: R
         Ok(()) => {}
         Err(failure) if failure.is_withdrawn() => return cx.outputs.requeue_by(Some(cx.inputs.time)),
         Err(failure) => {
+            on_failed_deletion(cx, job, JobResult::TimedOut, &failure);
             cx.outputs.outcome.left_over = Some(StepError::of(&failure));
             return;
         }

@@ -1,5 +1,7 @@
 //! The state of pauses, jitter and requests under edits, lost histories and costly input.
 
+use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::faults::Fault;
 use serde_json::{Value, json};
 
 use crate::controller::apis::{APIS, HISTORY, today};
@@ -79,6 +81,22 @@ async fn a_backfilled_run_that_is_replaced_gives_a_warning() {
         assert_eq!(api.outcomes(&world), ["00:00 replaced", "08:00 succeeded"]);
         assert_eq!(world.times_said("c", "BackfillReplaced"), 1);
         world.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_that_the_controller_stops_is_outstanding_although_the_responses_to_the_deletion_are_lost() {
+    for api in APIS {
+        for (policy, limit, result) in [("Replace", Value::Null, "replaced"), ("Allow", json!("10s"), "timedOut")] {
+            let annotations = json!({"run.a": "2026-02-10T00:00..2026-02-10T00:00", "max-duration": limit});
+            let world = start(api, "5m", json!({"concurrencyPolicy": policy}), annotations).await;
+            world.sandbox.faults().install(Fault::lost_answer().on(Verb::Delete).resource(api.group, "jobs").times(2));
+            world.pass_until(&today("08:10:00")).await;
+            assert_eq!(api.outcomes(&world)[0], format!("00:00 {result}"));
+            let time = "2026-02-10T00:00:00Z";
+            assert_eq!(api.history(&world)["outstanding"]["times"], json!([[time, time, 1]]));
+            world.end().await;
+        }
     }
 }
 

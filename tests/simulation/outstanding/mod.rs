@@ -233,8 +233,10 @@ fn each_lost_time_is_outstanding_until_it_has_run_or_is_dismissed() {
 #[test]
 #[ignore = "slow"]
 fn regression_seeds_pass() {
-    // A Job succeeded and was deleted while the watch was blind.
-    seeds::check_regressions::<Periods>(&[(30, 24)]);
+    seeds::check_regressions::<Periods>(&[
+        (30, 24),  // A Job succeeded and was deleted while the watch was blind.
+        (142, 24), // The response to the deletion of a replaced backfill was lost.
+    ]);
 }
 
 #[test]

@@ -116,7 +116,8 @@ impl Period {
     pub(super) fn may_be_lost(&self, has_wanted_all: bool) -> bool {
         let is_lost = |run: &Run| match (&run.request, run.end) {
             (_, None | Some((_, End::Succeeded))) => false,
-            (Some(_), Some((_, end))) => end != End::Deleted,
+            // After a step of the leader's clock, the Job can have been reported as stuck.
+            (Some(_), Some((_, end))) => end != End::Deleted || run.may_be_hidden,
             (None, _) => has_wanted_all,
         };
         has_wanted_all && !self.has_scheduled_run() || self.runs.iter().any(is_lost)

@@ -30,7 +30,7 @@ async fn reconnect_during(server: &Server, kind: RequestKind, method: Method) ->
 async fn the_create_of_a_job_ends_with_an_unknown_result_and_is_not_sent_again() {
     let server = Server::default();
     let (result, after_s) = reconnect_during(&server, RequestKind::CreateJob(Flavor::Kubernetes), Method::POST).await;
-    assert!(result.unwrap_err().may_have_created());
+    assert!(result.unwrap_err().may_have_been_applied());
     assert_eq!((after_s, server.requests().len()), (10, 1));
 }
 
@@ -43,7 +43,7 @@ async fn the_create_of_a_pod_waits_for_its_response_or_its_deadline() {
 
     let server = Server::default();
     let (result, after_s) = reconnect_during(&server, RequestKind::CreatePod, Method::POST).await;
-    assert!(result.unwrap_err().may_have_created());
+    assert!(result.unwrap_err().may_have_been_applied());
     assert_eq!((after_s, server.requests().len()), (35, 1));
 }
 
