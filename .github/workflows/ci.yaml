@@ -20,7 +20,7 @@ jobs:
           - {name: tests, script: run, stages: tests ignored}
           - {name: clusters, script: run, stages: e2e twins handover side_by_side}
           - {name: versions, script: full, stages: versions newest live}
-          - {name: package, script: full, stages: cross package}
+          - {name: package, script: full, stages: cross oldest-rust package}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -49,13 +49,6 @@ jobs:
           sudo -E env "PATH=$PATH" "HOME=$HOME" ".ci/$SCRIPT" "${stages[@]}"
       - name: Make the cache readable
         run: sudo chown -R "$USER" ~/.cache ~/.cargo .
-  oldest-rust:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-      - run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
-      - run: cargo check --locked --all-targets
   kind:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
