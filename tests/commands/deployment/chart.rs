@@ -270,7 +270,8 @@ fn everything_that_the_pod_mounts_exists() {
 #[test]
 #[ignore = "needs Helm"]
 fn no_template_leaves_a_trace_of_itself() {
-    let all = [&ALL[..], &[r#"notifications.links=[{"name":"runbook","url":"https://wiki.example/"}]"#]].concat();
+    let links = r#"notifications.links=[{"name":"runbook","url":"https://wiki.example/"}]"#;
+    let all = [&ALL[..], &[links, r#"notifications.slackUrl="https://hooks.slack.example/a""#]].concat();
     let text = charted_text("cronjob-controller", &all);
     // Only another mode has the watchdog.
     let text = text + &charted_text("watched", &watched(&[]));
