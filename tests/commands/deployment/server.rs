@@ -220,6 +220,11 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
     assert!(error.contains("notifications.slackUrl") && error.contains("allowNoReceivers"), "{error}");
     run("upgrade", &["--reset-then-reuse-values", "--set=cronJobs=marked"]).unwrap();
     assert!(["--observe=all", "--watchdog=", "green-cronjob-controller-slack"].into_iter().all(has_flag));
+
+    // The old Pods need the Secret until the rollout has ended.
+    run("upgrade", &["--reset-then-reuse-values", "--set=notifications.slackUrl=", receivers]).unwrap();
+    assert!(!has_flag("green-cronjob-controller-slack"));
+    plane.kubectl_ok(&["get", "secret", "green-cronjob-controller-slack", "-n", "green"]);
 }
 
 /// Tries an install with a watchdog in the namespace `tight`, beside a quota with these `hard` limits.

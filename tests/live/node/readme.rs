@@ -60,6 +60,7 @@ pub(crate) fn the_readme_leads_to_an_alert_and_an_adoption(node: &Node) {
     installation::wait_for_replicas(node, &image);
     unchanged_cronjobs_bring_their_error_lines(&workloads, &receiver);
 
+    system.kubectl(&["delete", "secret", &format!("{NAME}-slack")]);
     installation::uninstall(node);
     node.kubectl(&["delete", "namespace", "readme", "--wait=false"]);
 }

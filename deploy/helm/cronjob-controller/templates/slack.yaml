@@ -6,6 +6,9 @@ metadata:
   namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "cc.labels" $ | nindent 4 }}
+  annotations:
+    {{- /* When the value is removed, the old Pods still need the Secret, and a receiver may name it. */}}
+    helm.sh/resource-policy: keep
 data:
   url: {{ b64enc . | quote }}
 {{- end }}
