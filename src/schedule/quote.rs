@@ -3,6 +3,8 @@
 
 use std::fmt::Write;
 
+use unicode_properties::{GeneralCategoryGroup as Group, UnicodeGeneralCategory};
+
 /// Quotes `text` like Go's `%q`, which the upstream controllers use for the schedule in their events.
 ///
 /// Quotes and backslashes are escaped, and printable characters are kept. All others are written as escapes such as
@@ -28,16 +30,13 @@ pub fn quote(text: &str) -> String {
     out
 }
 
-/// Whether Go considers `c` printable: a letter, mark, number, punctuation, symbol or the ASCII space. Rust's
-/// `str::escape_debug` escapes exactly the other characters, except that it also escapes a mark at the start of a
-/// string. So `c` is tested after a letter.
+/// Whether Go considers `c` printable: a letter, mark, number, punctuation, symbol or the ASCII space.
 fn is_print(c: char) -> bool {
-    if c.is_ascii() {
-        return matches!(c, ' '..='~');
+    match c.general_category_group() {
+        Group::Letter | Group::Mark | Group::Number | Group::Punctuation | Group::Symbol => true,
+        Group::Separator => c == ' ',
+        Group::Other => false,
     }
-    let mut buffer = ['a'; 2];
-    buffer[1] = c;
-    buffer.iter().collect::<String>().escape_debug().nth(1) == Some(c)
 }
 
 fn push_hex(out: &mut String, c: char) {
