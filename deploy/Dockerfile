@@ -3,7 +3,7 @@
 #   docker build -f deploy/Dockerfile --platform linux/amd64 -t cronjob-controller:0.11.0 .
 #   docker buildx build -f deploy/Dockerfile --platform linux/amd64,linux/arm64 -t REGISTRY/cronjob-controller:0.11.0 --push .
 # The other architecture is cross-compiled, not emulated.
-FROM --platform=$BUILDPLATFORM rust:1.95-bookworm AS build
+FROM --platform=$BUILDPLATFORM rust:1.100-bookworm AS build
 ARG BUILDARCH
 ARG TARGETARCH
 WORKDIR /src

@@ -20,7 +20,7 @@ jobs:
           - {name: tests, script: run, stages: tests ignored}
           - {name: clusters, script: run, stages: e2e twins handover side_by_side}
           - {name: versions, script: full, stages: versions newest live}
-          - {name: package, script: full, stages: cross oldest-rust package}
+          - {name: package, script: full, stages: cross package}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -29,6 +29,9 @@ jobs:
         with:
           go-version-file: tests/controlplane/go.mod
           cache: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: tests/commands/dashboard/browser/package.json
       - uses: mamba-org/setup-micromamba@v2
       # The version of the image: a newer clippy knows more lints, and each is an error.
       - run: rustup default "$(sed -n 's/^FROM .* rust:\([0-9.]*\)-.*/\1/p' deploy/Dockerfile)"

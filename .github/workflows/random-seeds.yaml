@@ -16,7 +16,12 @@ jobs:
         with:
           go-version-file: tests/controlplane/go.mod
           cache-dependency-path: tests/controlplane/go.sum
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: tests/commands/dashboard/browser/package.json
       - uses: mamba-org/setup-micromamba@v2
+      - name: Install the image's version of Rust
+        run: rustup default "$(sed -n 's/^FROM .* rust:\([0-9.]*\)-.*/\1/p' deploy/Dockerfile)"
       - name: Choose seeds
         run: |
           seed=$SRANDOM

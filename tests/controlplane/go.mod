@@ -2,7 +2,7 @@
 // k8s.io/kubernetes names its parts by folder, so each is pointed to its published module of the same release.
 module github.com/cronjob-controller/cronjob-controller/tests/controlplane
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/onsi/ginkgo/v2/ginkgo

@@ -2,7 +2,7 @@
 // Volcano needs another release of Kubernetes' libraries than the control plane. The replacements are Volcano's.
 module github.com/cronjob-controller/cronjob-controller/tests/volcano
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/onsi/ginkgo/v2/ginkgo
