@@ -8,7 +8,7 @@ use serde_saphyr::granit_parser::{ScalarStyle, Tag};
 /// The JSON value of a scalar.
 pub(super) fn resolve(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
     let Some(tag) = tag else {
-        return if style == ScalarStyle::Plain { plain(text) } else { Ok(text.into()) };
+        return if matches!(style, ScalarStyle::Plain { .. }) { plain(text) } else { Ok(text.into()) };
     };
     let value = match tag.suffix_in_namespace("tag:yaml.org,2002:").as_deref() {
         Some("null") => plain(text).ok().filter(Value::is_null),

@@ -193,7 +193,7 @@ impl<'a> Builder<'a> {
                 let error = self.error.insert(error);
                 (Err(error.info()), error.marker().line())
             }
-            None => return Ok(Event::StreamEnd),
+            None => return Ok(Event::stream_end()),
         };
         self.line = self.lines_before + line;
         event
@@ -202,8 +202,8 @@ impl<'a> Builder<'a> {
     fn document(&mut self) -> Result<Option<Document>, String> {
         loop {
             match self.event()? {
-                Event::StreamEnd => return Ok(None),
-                Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
+                Event::StreamEnd { .. } => return Ok(None),
+                Event::StreamStart { .. } | Event::DocumentStart { .. } | Event::DocumentEnd { .. } => {}
                 event => {
                     (self.document.value, self.document.lines) = self.node(event, 0)?;
                     // Stray text after the value invalidates the document.
@@ -224,11 +224,11 @@ impl<'a> Builder<'a> {
         check_depth(depth).map_err(|limit| self.exceed(limit))?;
         let (anchor, mut lines) = (event.anchor_id(), Lines::at(self.line));
         let value = match event {
-            Event::Scalar(text, style, _, tag) => scalar::resolve(&text, style, tag.as_deref())?,
-            Event::SequenceStart(..) => self.sequence(depth, &mut lines, |_, _| {})?,
-            Event::MappingStart(..) => self.mapping(depth, &mut lines)?,
-            Event::Alias(id) => {
-                let (value, anchored) = self.anchors.get(&id).ok_or("an anchor contains an alias of itself")?;
+            Event::Scalar { value, style, tag, .. } => scalar::resolve(&value, style, tag.as_deref())?,
+            Event::SequenceStart { .. } => self.sequence(depth, &mut lines, |_, _| {})?,
+            Event::MappingStart { .. } => self.mapping(depth, &mut lines)?,
+            Event::Alias { anchor_id, .. } => {
+                let (value, anchored) = self.anchors.get(&anchor_id).ok_or("an anchor contains an alias of itself")?;
                 if let Err(limit) = charge_copy(value, depth, self.copy_budget) {
                     return Err(self.exceed(limit));
                 }
@@ -254,7 +254,7 @@ impl<'a> Builder<'a> {
         let mut items = Vec::new();
         loop {
             let event = self.event()?;
-            if matches!(event, Event::SequenceEnd) {
+            if matches!(event, Event::SequenceEnd { .. }) {
                 return Ok(items.into());
             }
             let (mut item, mut item_lines) = self.node(event, depth + 1).inspect_err(|_| {
@@ -271,18 +271,19 @@ impl<'a> Builder<'a> {
         let (mut fields, mut merged) = (Map::new(), BTreeSet::new());
         loop {
             let event = self.event()?;
-            if matches!(event, Event::MappingEnd) {
+            if matches!(event, Event::MappingEnd { .. }) {
                 lines.keep_last_of_each_key();
                 return Ok(fields.into());
             }
-            let (line, is_merge) = (self.line, event.scalar() == Some(("<<", ScalarStyle::Plain)));
+            let line = self.line;
+            let is_merge = matches!(event.scalar(), Some(("<<", ScalarStyle::Plain { .. })));
             let key = match self.node(event, depth + 1)?.0 {
                 Value::String(key) => key,
                 key @ (Value::Bool(_) | Value::Number(_)) => key.to_string(),
                 _ => return Err("a key must be a string, a number or a boolean".to_owned()),
             };
             let event = self.event()?;
-            let is_list = depth == 0 && key == "items" && matches!(event, Event::SequenceStart(..));
+            let is_list = depth == 0 && key == "items" && matches!(event, Event::SequenceStart { .. });
             let node = if is_list && self.keep == Keep::CronJobs && event.anchor_id().is_none() {
                 let mut lines = Lines::at(self.line);
                 self.sequence(1, &mut lines, relevance::abridge).map(|items| (items, lines))

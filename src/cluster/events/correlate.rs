@@ -67,7 +67,7 @@ pub(crate) struct Correlator {
 /// The hashes of the recent distinct messages of one object, type and reason.
 #[derive(Debug)]
 struct Similar {
-    messages: SmallVec<[u64; DISTINCT_MESSAGES]>,
+    messages: SmallVec<u64, DISTINCT_MESSAGES>,
     last: WallTime,
 }
 

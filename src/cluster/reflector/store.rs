@@ -33,7 +33,7 @@ struct Shared<T> {
 struct State<T> {
     objects: BTreeMap<ObjectKey, Entry<T>>,
     /// Objects by the uid of their owner, sorted by key. The map is never iterated, so its order does not matter.
-    children: FxHashMap<Uid, SmallVec<[Arc<T>; 2]>>,
+    children: FxHashMap<Uid, SmallVec<Arc<T>, 2>>,
     /// Objects without an owner by namespace and name, if the kind sets `UNOWNED_ARE_INDEXED`.
     unowned: BTreeMap<Arc<str>, BTreeMap<Arc<str>, Arc<T>>>,
     /// The sequence number of the current or last full list.

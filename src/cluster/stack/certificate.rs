@@ -30,13 +30,14 @@ impl Identity {
         let key = any_supported_type(&key)
             .map_err(|_| format!("client key: must be {KEY_TYPES}: reissue it, or {USE_KUBECTL_PROXY}"))?;
         // If this strict parser rejects the certificate, use it unchecked and let the API server decide.
-        let leaf = chain.first().and_then(|leaf| Certificate::from_der(leaf).ok()).map(|leaf| leaf.tbs_certificate);
-        if let (Some(leaf), Some(public)) = (&leaf, key.public_key())
-            && leaf.subject_public_key_info.to_der().is_ok_and(|certified| certified != public.as_ref())
+        let leaf = chain.first().and_then(|leaf| Certificate::from_der(leaf).ok());
+        let leaf = leaf.as_ref().map(Certificate::tbs_certificate);
+        if let (Some(leaf), Some(public)) = (leaf, key.public_key())
+            && leaf.subject_public_key_info().to_der().is_ok_and(|certified| certified != public.as_ref())
         {
             return Err("the client key does not match the client certificate".into());
         }
-        let expires = leaf.map(|leaf| WallTime::UNIX_EPOCH + leaf.validity.not_after.to_unix_duration());
+        let expires = leaf.map(|leaf| WallTime::UNIX_EPOCH + leaf.validity().not_after.to_unix_duration());
         Ok(Self { key: Arc::new(CertifiedKey::new(chain, key)), expires })
     }
 }
@@ -56,7 +57,7 @@ pub(super) fn from_pem(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'sta
 /// Whether a Unix time lies in the certificate's validity period.
 pub(super) fn is_valid_at(certificate: &[u8], now_s: u64) -> bool {
     Certificate::from_der(certificate).is_ok_and(|certificate| {
-        let period = certificate.tbs_certificate.validity;
+        let period = certificate.tbs_certificate().validity();
         (period.not_before.to_unix_duration().as_secs()..=period.not_after.to_unix_duration().as_secs())
             .contains(&now_s)
     })

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf, is_separator};
 use http::Uri;
 use kube::Config;
 use kube::config::{AuthInfo, Cluster, Context, ExecAuthCluster, Kubeconfig, KubeconfigError};
+use kubeconfig_yaml::Error as YamlError;
 use secrecy::ExposeSecret;
-use serde_saphyr::Error as YamlError;
 use tower::BoxError;
 
 use super::{StackError, certificate, proxy};

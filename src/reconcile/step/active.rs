@@ -16,7 +16,7 @@ use crate::model::{ObjectReference, Uid};
 const MAX_UNINDEXED: usize = 16;
 
 /// Indexes in [`ActiveList::entries`].
-type Indexes = SmallVec<[usize; 1]>;
+type Indexes = SmallVec<usize, 1>;
 
 /// An ordered list of Job references with lookup by uid. A removed entry leaves a `None`, so that indexes stay valid.
 #[derive(Debug, Default)]

@@ -8,7 +8,7 @@ use x509_cert::der::Decode;
 pub(super) fn not_after(certificate: &[u8]) -> Option<DateTime<Utc>> {
     let certificate = Certificate::from_der(certificate).ok()?;
     DateTime::from_timestamp(
-        certificate.tbs_certificate.validity.not_after.to_unix_duration().as_secs().try_into().ok()?,
+        certificate.tbs_certificate().validity().not_after.to_unix_duration().as_secs().try_into().ok()?,
         0,
     )
 }
