@@ -50,7 +50,10 @@ fn links(cronjob: &CronJobRecord) -> impl Iterator<Item = Link> {
 
 /// Describes what a run of `cronjob` is waiting for, according to its run history. `None` if no run is waiting.
 fn awaited(cronjob: &CronJobRecord) -> Option<String> {
-    let history = Some(cronjob.history.get()).filter(|_| cronjob.adoption == Adoption::Marked)?;
+    if cronjob.adoption != Adoption::Marked {
+        return None;
+    }
+    let history = cronjob.history.get();
     let reason = history.scheduling.blocked.as_ref().map(|blocked| blocked.cause.reason);
     if reason == Some(Reason::Dependency) {
         return Some("its upstream".to_owned());

@@ -41,7 +41,7 @@ impl Environment {
     pub(super) fn settings(&self, run: &Command) -> Vec<Setting> {
         let flags = run.get_arguments().filter_map(Arg::get_long);
         let setting = |flag: &str| {
-            let fallback = Some(FALLBACK.0.to_owned()).filter(|_| flag == FALLBACK.1);
+            let fallback = (flag == FALLBACK.1).then(|| FALLBACK.0.to_owned());
             let mut names = [variable(flag)].into_iter().chain(fallback);
             let (name, value) = names.find_map(|name| self.non_empty(&name).cloned().map(|value| (name, value)))?;
             Some(Setting { flag: flag.to_owned(), value, origin: Origin::Environment(name) })

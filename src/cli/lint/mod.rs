@@ -105,7 +105,8 @@ pub(super) fn execute(args: LintArgs) -> ExitCode {
     let receivers = match args.config.as_deref().map(config::notifications).transpose() {
         Ok(config) => config.map(Receivers::of),
         Err(error) => {
-            error.report();
+            // Exit code 1 means findings here, so a file that cannot be read gets that of invalid input.
+            let _code = error.report();
             return ExitCode::from(INVALID_INPUT);
         }
     };

@@ -180,7 +180,7 @@ fn on_seen(state: &mut ShadowState, planner: &Planner, comparison: &Comparison, 
     let late = seen.at.signed_duration_since(begun);
     let draft = match &comparison.starting {
         _ if again => {
-            let rule = Some(Rule::OwnRunRecorded).filter(|_| comparison.last < Some(due));
+            let rule = (comparison.last < Some(due)).then_some(Rule::OwnRunRecorded);
             let message = format!("the run was started a second time, as {name} with another uid");
             RecordDraft { rule, ..RecordDraft::new(Difference::Started, due, &comparison.plan, message) }
         }

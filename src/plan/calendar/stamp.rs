@@ -97,6 +97,7 @@ impl<'a> Stamp<'a> {
 /// Parses up to eight digits, ignoring `separator`. Returns their value and their count.
 fn digits(text: &str, separator: char) -> Option<(u32, usize)> {
     text.chars().filter(|c| *c != separator).try_fold((0, 0), |(number, count), c| {
-        Some((Some(number).filter(|_| count < 8)? * 10 + c.to_digit(10)?, count + 1))
+        let digit = c.to_digit(10)?;
+        (count < 8).then(|| (number * 10 + digit, count + 1))
     })
 }

@@ -128,7 +128,7 @@ pub(super) fn skip_for(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns
     close(cx, pending_runs, at);
     cx.drafts.memory.runs.journal.set_blocked(None);
     // Under `missed-runs: all`, a later run may be pending.
-    cx.outputs.requeue_by(Some(cx.inputs.now).filter(|_| pending_runs.newest() > Some(at)));
+    cx.outputs.requeue_by((pending_runs.newest() > Some(at)).then_some(cx.inputs.now));
 }
 
 /// Returns whether no run starts because a policy annotation, such as an exclusion or a pause, skips the newest.

@@ -76,7 +76,7 @@ async fn after_days_of_suspension_one_run_is_made_up_for_if_its_deadline_allows_
         }
         world.pass(Duration::from_secs(1)).await;
         for (_, jobs, name) in both() {
-            let ten = Some(run_of(name, "2026-03-04T10:00:00Z")).filter(|_| made_up);
+            let ten = made_up.then(|| run_of(name, "2026-03-04T10:00:00Z"));
             assert_eq!(world.job_names(jobs, name).await, Vec::from_iter(ten.clone()), "{deadline}");
             assert_eq!(world.times_said(name, "MissSchedule"), usize::from(!made_up), "{deadline}");
         }

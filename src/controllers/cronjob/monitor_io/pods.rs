@@ -174,8 +174,7 @@ impl Pods {
         } else if new.is_deleting() {
             self.remember(new.clone());
         }
-        let kind =
-            |pod: &PodAttempt| Some((pod.kind(), pod.failed_at(), pod.is_lingering())).filter(|_| pod.has_problem());
+        let kind = |pod: &PodAttempt| pod.has_problem().then(|| (pod.kind(), pod.failed_at(), pod.is_lingering()));
         // A Pod that starts late may end an incident, and so may a container that an obstacle has held.
         let is_late = || new.created.is_some_and(|created| clock.wall() - created > STARTS_WITHIN);
         let is_ungated = old.as_ref().is_some_and(|old| old.stage == PodStage::Queued && new.stage != old.stage);
