@@ -21,7 +21,7 @@ jobs:
     steps:
       # Scripts and embedded files keep their line endings on Windows.
       - run: git config --global core.autocrlf false
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Install the image's version of Rust
@@ -46,7 +46,7 @@ jobs:
       - run: deploy/release/build "$TARGET" binaries
       - run: .ci/smoke "binaries/$TARGET"
       - if: inputs.profile == 'dist'
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: binaries-${{ inputs.target }}
           path: binaries

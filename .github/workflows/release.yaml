@@ -21,7 +21,7 @@ jobs:
       version: ${{ steps.check.outputs.version }}
       image: ${{ steps.check.outputs.image }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: check
@@ -55,10 +55,10 @@ jobs:
     env:
       IMAGE: ${{ needs.version.outputs.image }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           pattern: binaries-*
           merge-multiple: true
@@ -67,7 +67,7 @@ jobs:
           mkdir release
           deploy/release/assemble binaries "$IMAGE" "$URL" release/assets
           deploy/release/notes "$URL" >release/notes.md
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: release
@@ -83,10 +83,10 @@ jobs:
       VERSION: ${{ needs.version.outputs.version }}
       PUSH: ${{ github.event_name == 'push' }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: release
@@ -113,7 +113,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: release
       - env:
