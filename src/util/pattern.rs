@@ -49,14 +49,6 @@ impl Pattern {
 }
 
 /// Widens `range` so that it splits no character.
-pub(crate) fn whole_characters(text: &str, mut range: Range<usize>) -> Range<usize> {
-    range.end = range.end.min(text.len());
-    range.start = range.start.min(range.end);
-    while !text.is_char_boundary(range.start) {
-        range.start -= 1;
-    }
-    while !text.is_char_boundary(range.end) {
-        range.end += 1;
-    }
-    range
+pub(crate) fn whole_characters(text: &str, range: Range<usize>) -> Range<usize> {
+    text.floor_char_boundary(range.start.min(range.end))..text.ceil_char_boundary(range.end)
 }

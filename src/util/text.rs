@@ -22,6 +22,5 @@ pub(crate) fn line_of(text: &str, character: char) -> Option<usize> {
 
 /// The longest beginning of `text` that has at most `max_bytes` and splits no character.
 pub(crate) fn prefix(text: &str, max_bytes: usize) -> &str {
-    let end = (0..=max_bytes.min(text.len())).rfind(|end| text.is_char_boundary(*end));
-    &text[..end.unwrap_or_default()]
+    &text[..text.floor_char_boundary(max_bytes)]
 }
