@@ -5,10 +5,10 @@
 //! `Authorization` header. A cookie would be unsafe, because browsers send it to every other port of the host too.
 
 use anyhow::anyhow;
+use aws_lc_rs::hmac;
+use aws_lc_rs::rand::{SystemRandom, generate};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
-use ring::hmac;
-use ring::rand::{SystemRandom, generate};
 
 pub(super) struct Token {
     pub(super) text: String,

@@ -11,7 +11,7 @@ use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
 use parking_lot::Mutex;
 use reqwest::{Client, Url, redirect};
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::files::EndpointFiles;
@@ -112,7 +112,7 @@ fn public_roots() -> RootCertStore {
 
 /// reqwest takes its proxies from `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`.
 fn client(roots: RootCertStore) -> Result<Client, DeliveryError> {
-    let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let tls = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| connection_error(&error))?
         .with_root_certificates(roots)

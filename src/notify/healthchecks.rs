@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aws_lc_rs::digest::{SHA256, digest};
 use chrono::TimeDelta;
 use reqwest::Url;
-use ring::digest::{SHA256, digest};
 use tokio::time::Instant;
 
 use super::limits::PingLimit;

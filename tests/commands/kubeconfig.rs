@@ -1,23 +1,13 @@
 //! Login prompts of credential plugins, and what kubectl accepts but these binaries reject.
-//!
-//! `tests/fixtures/p521` has a CA with a P-521 key, and a P-256 server key that it has certified with each of two
-//! hashes. They are valid until 2120. `client.key` is a P-521 key too. rcgen cannot generate those with ring.
 
-use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
 use std::process::{Command, Output};
-use std::sync::Arc;
 
 use serde_json::{Value, json};
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ServerConfig, ServerConnection};
 
 use crate::support::process::{api_server, binary, run, text};
 
-const P521: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/p521");
 const PROMPT: &str = "open the login page and enter ABCD";
 
 /// A kubeconfig in block style, as kubectl writes it. Its last line is line 12.
@@ -46,7 +36,7 @@ fn assert_list_fails(kubeconfig: &str, parts: &[&str]) {
 fn silent_cluster() -> (TcpListener, Value) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let server = format!("https://{}", listener.local_addr().unwrap());
-    (listener, json!({"server": server, "certificate-authority": format!("{P521}/ca.crt")}))
+    (listener, json!({"server": server, "insecure-skip-tls-verify": true}))
 }
 
 fn cluster_in(kubeconfig: &str) -> Value {
@@ -123,50 +113,6 @@ fn a_long_label_in_tls_server_name_is_rejected_with_a_repair_that_works() {
     let (_server, path) = api_server(folder.path(), &[]);
     let output = output(binary().args(["list", "--server", cluster_in(&path)["server"].as_str().unwrap()]), &config);
     assert!(output.status.success(), "{}", text(&output.stderr));
-}
-
-/// Asserts that `list` names P-521 and the repair if `handshake` handles its connections.
-fn assert_p521_is_explained(handshake: impl Fn(&mut TcpStream) + Send + 'static) {
-    let (listener, cluster) = silent_cluster();
-    std::thread::spawn(move || {
-        for mut stream in listener.incoming().flatten() {
-            handshake(&mut stream);
-            // Closing with unread data would reset the connection.
-            let _closed = stream.read_to_end(&mut Vec::new());
-        }
-    });
-    assert_list_fails(&kubeconfig(&cluster, &json!({"token": "secret"})), &["P-521", "P-384", "kubectl proxy"]);
-}
-
-#[test]
-fn the_error_for_a_ca_with_a_p521_key_gives_the_repair() {
-    for certificate in ["server-sha256.crt", "server-sha512.crt"] {
-        let chain = vec![CertificateDer::from_pem_file(Path::new(P521).join(certificate)).unwrap()];
-        let key = PrivateKeyDer::from_pem_file(Path::new(P521).join("server.key")).unwrap();
-        let tls = Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap());
-        assert_p521_is_explained(move |stream| drop(ServerConnection::new(tls.clone()).unwrap().complete_io(stream)));
-    }
-}
-
-#[test]
-fn a_p521_client_key_is_rejected_with_a_repair_that_works() {
-    let (_listener, cluster) = silent_cluster();
-    let user = json!({"client-certificate": format!("{P521}/ca.crt"), "client-key": format!("{P521}/client.key")});
-    assert_list_fails(&kubeconfig(&cluster, &user), &["client key", "P-384", "kubectl proxy"]);
-
-    let folder = tempfile::tempdir().unwrap();
-    let (_server, path) = api_server(folder.path(), &[]);
-    let mut list = binary();
-    list.args(["list", "--server", cluster_in(&path)["server"].as_str().unwrap()]);
-    let output = list.env("KUBECONFIG", "/dev/null").output().unwrap();
-    assert!(output.status.success(), "{}", text(&output.stderr));
-}
-
-/// A server with a P-521 key finds no signature scheme that the client offers, and sends this alert.
-#[test]
-fn the_error_for_a_failed_handshake_names_p521_as_a_possible_cause() {
-    const HANDSHAKE_FAILURE: [u8; 7] = [21, 3, 3, 0, 2, 2, 40];
-    assert_p521_is_explained(|stream| stream.write_all(&HANDSHAKE_FAILURE).unwrap());
 }
 
 #[test]

@@ -13,4 +13,6 @@ mod sandbox;
 mod schedule_third_opinion;
 #[cfg(feature = "sandbox")]
 mod stand_in;
+#[path = "../support/tls.rs"]
+mod tls;
 mod workqueue_model;

@@ -6,6 +6,7 @@ mod controlplane;
 mod e2e;
 mod failed_server;
 mod handover;
+mod keys;
 mod managed;
 mod node;
 mod proxy;

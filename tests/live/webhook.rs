@@ -13,7 +13,6 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_util::task::TaskTracker;
@@ -41,7 +40,8 @@ impl ControlPlane {
         let url = format!("https://{}/", listener.local_addr().unwrap());
         let certificate = CertificateDer::from_pem_file(self.path("server.crt")).unwrap();
         let key = PrivateKeyDer::from_pem_file(self.path("server.key")).unwrap();
-        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key).unwrap();
+        let config =
+            crate::support::tls::server().with_no_client_auth().with_single_cert(vec![certificate], key).unwrap();
         let (acceptor, admit, tasks) = (TlsAcceptor::from(Arc::new(config)), Arc::new(admit), TaskTracker::new());
         tasks.clone().spawn(async move {
             while let Ok((tcp, _)) = listener.accept().await {

@@ -13,6 +13,7 @@ pub(crate) mod process;
 pub(crate) mod request;
 pub(crate) mod scheduler;
 pub(crate) mod setup;
+pub(crate) mod tls;
 pub(crate) mod turns;
 pub(crate) mod watch;
 pub(crate) mod web;

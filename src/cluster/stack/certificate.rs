@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use tokio_rustls::rustls::crypto::ring::sign::any_supported_type;
+use tokio_rustls::rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::sign::CertifiedKey;
@@ -14,7 +14,7 @@ use x509_cert::der::{Decode, Encode};
 use super::USE_KUBECTL_PROXY;
 use crate::model::WallTime;
 
-const KEY_TYPES: &str = "RSA (2048 to 4096 bits), ECDSA (P-256, P-384) or Ed25519";
+const KEY_TYPES: &str = "RSA (2048 to 8192 bits), ECDSA (P-256, P-384, P-521) or Ed25519";
 
 /// A client certificate with its key.
 #[derive(Clone, Debug)]

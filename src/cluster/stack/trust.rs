@@ -12,6 +12,7 @@ use kube::client::ConfigExt;
 use parking_lot::Mutex;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
+use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
@@ -55,7 +56,8 @@ impl Roots {
     fn new(certificates: Vec<CertificateDer<'static>>) -> Result<Arc<Self>, BoxError> {
         let mut store = RootCertStore::empty();
         store.add_parsable_certificates(certificates.iter().cloned());
-        Ok(Arc::new(Self { certificates, webpki: WebPkiServerVerifier::builder(store.into()).build()? }))
+        let webpki = WebPkiServerVerifier::builder_with_provider(store.into(), default_provider().into()).build()?;
+        Ok(Arc::new(Self { certificates, webpki }))
     }
 
     fn read(file: &Path) -> Result<Arc<Self>, BoxError> {

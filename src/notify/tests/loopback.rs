@@ -221,7 +221,7 @@ async fn no_error_or_response_repeats_the_url_or_the_token() {
 async fn tls_server() -> (Server, String) {
     let pair = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(pair.signing_key.serialize_der()).unwrap();
-    let builder = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()));
+    let builder = ServerConfig::builder_with_provider(Arc::new(crypto::aws_lc_rs::default_provider()));
     let builder = builder.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let tls = builder.with_single_cert(vec![pair.cert.der().clone()], key).unwrap();
     (Server::start(vec![], Some(Arc::new(tls).into())).await, pair.cert.pem())

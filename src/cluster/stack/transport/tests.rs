@@ -11,6 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_util::task::TaskTracker;
 
 use super::*;
@@ -32,7 +33,8 @@ fn self_signed() -> rcgen::CertifiedKey<rcgen::KeyPair> {
 async fn start_server(protocol: &str) -> (Config, Arc<Slow>) {
     let pair = self_signed();
     let (chain, key) = (vec![pair.cert.der().clone()], pair.signing_key.serialize_der().try_into().unwrap());
-    let mut tls = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap();
+    let builder = ServerConfig::builder_with_provider(default_provider().into()).with_safe_default_protocol_versions();
+    let mut tls = builder.unwrap().with_no_client_auth().with_single_cert(chain, key).unwrap();
     tls.alpn_protocols = vec![protocol.into()];
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut config = Config::new(format!("https://{}", listener.local_addr().unwrap()).parse().unwrap());

@@ -1,8 +1,13 @@
 //! Server and client certificates.
 
+use std::sync::Arc;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::json;
-use x509_cert::der::{Decode, Encode};
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::crypto::CryptoProvider;
+use tokio_rustls::rustls::crypto::aws_lc_rs::{default_provider, kx_group};
+use x509_cert::der::{Any, Decode, Encode};
 
 use super::mock::{Pair, Server, any_cluster};
 use super::{Home, assert_fails, post};
@@ -40,11 +45,36 @@ async fn a_server_certificate_may_be_its_own_ca_and_is_still_verified() {
 }
 
 #[tokio::test]
+async fn a_server_may_require_a_post_quantum_key_exchange_or_lack_it() {
+    let (home, authority) = (Home::new(), Pair::new("ca"));
+    home.write("ca", authority.certificate.pem());
+    let served = authority.issue();
+    for only_group in [kx_group::X25519MLKEM768, kx_group::X25519, kx_group::SECP256R1] {
+        let provider = CryptoProvider { kx_groups: vec![only_group], ..default_provider() };
+        let builder = ServerConfig::builder_with_provider(provider.into()).with_safe_default_protocol_versions();
+        let (chain, key) = (vec![served.certificate.der().clone()], served.key.serialize_der().try_into().unwrap());
+        let tls = builder.unwrap().with_no_client_auth().with_single_cert(chain, key).unwrap();
+        let server = Server::start(&served).await;
+        *server.tls.lock().unwrap() = Arc::new(tls).into();
+        let clients = home.connect(server.cluster(), json!({})).await.unwrap();
+        assert_eq!(post(&clients.requests).await, Ok("200 ".to_owned()), "{only_group:?}");
+    }
+}
+
+/// Removes the version and the extensions, which are the first and the last of the signed fields.
+fn as_version_1(certificate: &[u8]) -> Vec<u8> {
+    let mut parts = Vec::<Any>::from_der(certificate).unwrap();
+    let signed_fields: Vec<Any> = parts[0].decode_as().unwrap();
+    parts[0] = Any::encode_from(&signed_fields[1..signed_fields.len() - 1].to_vec()).unwrap();
+    let der = parts.to_der().unwrap();
+    assert_eq!(x509_cert::Certificate::from_der(&der).unwrap().tbs_certificate().version(), x509_cert::Version::V1);
+    der
+}
+
+#[tokio::test]
 async fn a_version_1_client_certificate_is_sent_if_its_key_matches() {
     let (home, pair) = (Home::new(), Pair::new("v1"));
-    let mut v1 = x509_cert::Certificate::from_der(pair.certificate.der()).unwrap();
-    (v1.tbs_certificate.version, v1.tbs_certificate.extensions) = (x509_cert::Version::V1, None);
-    let base64 = BASE64_STANDARD.encode(v1.to_der().unwrap());
+    let base64 = BASE64_STANDARD.encode(as_version_1(pair.certificate.der()));
     let pem = format!("-----BEGIN CERTIFICATE-----\n{base64}\n-----END CERTIFICATE-----\n");
     let user = json!({"client-certificate-data": BASE64_STANDARD.encode(pem), "client-key": "key"});
     home.write("key", pair.key.serialize_pem());

@@ -16,7 +16,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::client::danger::HandshakeSignatureValid;
 use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use tokio_rustls::rustls::{DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme};
+use tokio_rustls::rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use tokio_util::task::TaskTracker;
 use x509_cert::der::Decode;
 
@@ -51,7 +51,7 @@ impl Pair {
     }
 
     pub(super) fn acceptor(&self) -> TlsAcceptor {
-        let mut config = ServerConfig::builder()
+        let mut config = crate::tls::server()
             .with_client_cert_verifier(Arc::new(AnyClient))
             .with_single_cert(vec![self.certificate.der().clone()], self.key.serialize_der().try_into().unwrap())
             .unwrap();
@@ -109,7 +109,7 @@ pub(super) async fn any_cluster() -> Value {
 async fn serve(stream: TcpStream, tls: TlsAcceptor, reached: Arc<Notify>) -> Option<()> {
     let stream = tls.accept(stream).await.ok()?;
     let leaf = stream.get_ref().1.peer_certificates().map(|chain| x509_cert::Certificate::from_der(&chain[0]).unwrap());
-    let subject = leaf.map(|leaf| leaf.tbs_certificate.subject.to_string());
+    let subject = leaf.map(|leaf| leaf.tbs_certificate().subject().to_string());
     let respond = hyper::service::service_fn(move |request: Request<Incoming>| {
         reached.notify_one();
         let header = request.headers().get("authorization").map(|value| value.to_str().unwrap());
