@@ -205,12 +205,13 @@ impl PemContents {
     }
 }
 
-/// Generates a self-signed certificate. It practically never expires, so it lasts as long as the process runs.
+/// Generates a self-signed certificate. It practically never expires, so it lasts as long as the process runs. Its key
+/// is P-256, the one curve that every TLS 1.3 client must support.
 fn self_signed() -> Result<CertifiedKey, CertificateError> {
-    let generated = rcgen::generate_simple_self_signed(SELF_SIGNED_NAMES.map(str::to_owned))?;
-    let key = PrivateKeyDer::try_from(generated.signing_key.serialize_der())
-        .map_err(|why| rustls::Error::General(why.to_owned()))?;
-    Ok(CertifiedKey::from_der(vec![generated.cert.der().clone()], key, &provider())?)
+    let pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let certificate = rcgen::CertificateParams::new(SELF_SIGNED_NAMES.map(str::to_owned))?.self_signed(&pair)?;
+    let key = PrivateKeyDer::Pkcs8(pair.serialize_der().into());
+    Ok(CertifiedKey::from_der(vec![certificate.der().clone()], key, &provider())?)
 }
 
 /// The expiry time (`notAfter`) of the leaf certificate.

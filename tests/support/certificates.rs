@@ -20,9 +20,9 @@ impl Authority {
         params.distinguished_name = name("throw-away authority", None);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let issuer = CertifiedIssuer::self_signed(params, new_key()).unwrap();
         std::fs::write(folder.join("ca.crt"), issuer.pem()).unwrap();
-        let tokens = KeyPair::generate().unwrap();
+        let tokens = new_key();
         std::fs::write(folder.join("sa.key"), tokens.serialize_pem()).unwrap();
         std::fs::write(folder.join("sa.pub"), tokens.public_key_pem()).unwrap();
         Self { folder: folder.to_owned(), issuer }
@@ -46,11 +46,16 @@ impl Authority {
     }
 
     fn sign(&self, file: &str, params: CertificateParams) {
-        let key = KeyPair::generate().unwrap();
+        let key = new_key();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
         std::fs::write(self.folder.join(format!("{file}.crt")), certificate.pem()).unwrap();
         std::fs::write(self.folder.join(format!("{file}.key")), key.serialize_pem()).unwrap();
     }
+}
+
+/// The API server checks a token or a certificate for each request, which is several times slower with rcgen's default, P-384.
+fn new_key() -> KeyPair {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()
 }
 
 fn name(common: &str, organization: Option<&str>) -> DistinguishedName {

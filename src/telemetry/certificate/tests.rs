@@ -126,6 +126,12 @@ async fn a_certificate_from_files_is_served_over_tls_12_and_13() {
     assert!(!serves(&acceptor, &pair("one.example"), "one.example").await, "another key of that name is not trusted");
 }
 
+#[test]
+fn the_self_signed_certificate_suits_a_client_that_supports_only_p256() {
+    let only_p256 = [rustls::SignatureScheme::ECDSA_NISTP256_SHA256];
+    assert!(self_signed().unwrap().key.choose_scheme(&only_p256).is_some());
+}
+
 #[tokio::test]
 async fn each_self_signed_certificate_is_different() {
     let make =
