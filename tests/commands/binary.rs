@@ -11,6 +11,9 @@ fn next_says_when_a_schedule_starts_in_its_zone_and_in_utc() {
     assert!(!shown.contains("2026-03-08 02:30") && !shown.contains("2026-03-08T02:30"), "it does not exist: {shown}");
 }
 
+#[cfg(target_os = "linux")]
+const LIBRARIES: &str = "/libraries";
+
 /// A root directory with the program and the libraries that the linker wants for it, and nothing else: no zone data, like an image
 /// from scratch.
 #[cfg(target_os = "linux")]
@@ -18,8 +21,14 @@ fn bare_root() -> tempfile::TempDir {
     let (folder, program) = (tempfile::tempdir().unwrap(), env!("CARGO_BIN_EXE_cronjob-controller"));
     std::fs::copy(program, folder.path().join("cronjob-controller")).unwrap();
     let linked = text(&std::process::Command::new("ldd").arg(program).output().unwrap().stdout);
-    for library in linked.split_whitespace().filter(|word| word.starts_with('/')) {
-        let place = folder.path().join(library.trim_start_matches('/'));
+    for line in linked.lines() {
+        let Some(library) = line.split_whitespace().find(|word| word.starts_with('/')) else { continue };
+        // Only the loader keeps its path. The others may be in a directory that just `/etc/ld.so.conf` names.
+        let place = match line.split_once("=>") {
+            Some((name, _)) => format!("{LIBRARIES}/{}", name.trim()),
+            None => library.to_owned(),
+        };
+        let place = folder.path().join(place.trim_start_matches('/'));
         std::fs::create_dir_all(place.parent().unwrap()).unwrap();
         std::fs::copy(library, place).unwrap();
     }
@@ -54,7 +63,7 @@ fn zones_are_known_without_zone_data_and_an_unknown_one_affects_only_its_cronjob
             zone,
         ]);
         command.args(["--from", "2026-01-10T00:00:00Z"]).env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
-        command.output().unwrap()
+        command.env("LD_LIBRARY_PATH", LIBRARIES).output().unwrap()
     };
     for (zone, first) in
         [("America/New_York", "07:30:00"), ("Asia/Singapore", "18:30:00"), ("Europe/Berlin", "01:30:00")]
