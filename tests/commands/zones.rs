@@ -36,12 +36,12 @@ async fn add(cluster: &Cluster, name: &str, last_run: WallTime, applied: WallTim
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_run_in_another_zone_since_the_last_edit_stops_an_adoption() {
+async fn a_run_in_another_zone_stops_an_adoption_even_after_a_deploy() {
     let cluster = Cluster::start().await;
     let (local, long_ago) = (in_tokyo(&cluster), cluster.due - TimeDelta::days(9));
     add(&cluster, "local", local, long_ago, json!({})).await;
     add(&cluster, "utc", cluster.due, long_ago, json!({})).await;
-    add(&cluster, "edited", local, local + TimeDelta::minutes(1), json!({})).await;
+    add(&cluster, "deployed", local, local + TimeDelta::minutes(1), json!({})).await;
     add(&cluster, "named", local, long_ago, json!({"spec": {"timeZone": "Europe/Berlin"}})).await;
     add(&cluster, "interval", local, long_ago, json!({"spec": {"schedule": "@every 7h"}})).await;
     let adopted = json!({"metadata": {"labels": {"cronjob-controller.dev/managed": "true"}}, "spec": {"startingDeadlineSeconds": 0}});
@@ -49,9 +49,9 @@ async fn only_a_run_in_another_zone_since_the_last_edit_stops_an_adoption() {
     cluster.add("bulk", "new", json!({})).await;
 
     for (command, named) in [
-        ("adopt --all --dry-run", &["local"][..]),
-        ("adopt --all -o patch", &["local"]),
-        ("doctor", &["local"]),
+        ("adopt --all --dry-run", &["deployed", "local"][..]),
+        ("adopt --all -o patch", &["deployed", "local"]),
+        ("doctor", &["deployed", "local"]),
         ("adopt --all --dry-run --default-time-zone=Asia/Tokyo", &["utc"]),
         ("adopt --all -o patch --default-time-zone=Asia/Tokyo", &["utc"]),
         ("doctor --default-time-zone=Asia/Tokyo", &["utc"]),
@@ -65,21 +65,24 @@ async fn only_a_run_in_another_zone_since_the_last_edit_stops_an_adoption() {
         assert_eq!(names, named, "{command}: {stdout}{stderr}");
         if command.starts_with("adopt") {
             assert_eq!(succeeded, named.is_empty(), "{command}: {stderr}");
-            assert!(named.iter().all(|name| !stdout.contains(name)) && stdout.contains("edited"), "{stdout}");
+            assert!(named.iter().all(|name| !stdout.contains(name)) && stdout.contains("named"), "{stdout}");
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_run_history_shows_that_a_new_image_did_not_change_the_schedule() {
+async fn only_the_run_history_shows_that_the_schedule_was_edited() {
     let cluster = Cluster::start().await;
     let local = in_tokyo(&cluster);
     // The first number is the fingerprint of the schedule `0 0 1 1 *`.
-    for (name, fingerprint, is_refused) in [("same", 2_506_750_957_u32, true), ("edited", 1, false)] {
+    let (tomorrow, long_ago) = (local + TimeDelta::days(1), local - TimeDelta::hours(20));
+    for (name, fingerprint, next, is_refused) in
+        [("same", 2_506_750_957_u32, tomorrow, true), ("edited", 1, tomorrow, false), ("outdated", 1, long_ago, true)]
+    {
         let spec = json!({"spec": {"schedule": "0 0 1 1 *"}});
         let mut cronjob = add(&cluster, name, local, cluster.due, spec).await;
         let history = json!({"v": 1, "uid": cronjob["metadata"]["uid"], "marked": true,
-            "observed": local - TimeDelta::days(1), "schedule": fingerprint, "runs": []});
+            "observed": local - TimeDelta::days(1), "schedule": fingerprint, "next": next, "runs": []});
         cronjob["metadata"]["annotations"] = json!({"cronjob-controller.dev/history": history.to_string()});
         let cronjobs = cronjob_controller::sandbox::resources::find("batch", "v1", "cronjobs").unwrap();
         assert!(cluster.sandbox.store_unvalidated(cronjobs, &cronjob));

@@ -39,27 +39,32 @@ impl CronJobRecord {
             return None;
         }
         let last_run = self.status.last_schedule_time?;
+        if self.is_edited_since(last_run) {
+            return None;
+        }
         // The built-in controller ignores the annotation `schedules`, but ours may have run it before a release.
         for cronjob in [&self.without_policy(), &**self] {
-            if !contradicts(&times_of(cronjob, local).ok()?, local, last_run, self.schedule_unchanged_since()) {
+            if !contradicts(&times_of(cronjob, local).ok()?, local, last_run, None) {
                 return None;
             }
         }
         Some(format!(
             "it has no spec.timeZone, and its last run, at {}, is not on its schedule in {}. Set spec.timeZone to the \
-             built-in controller's zone. If this controller has that zone already, pass it as --default-time-zone",
+             built-in controller's zone. If this controller has that zone already, pass it as --default-time-zone. If the \
+             schedule was edited since that run, the next run ends this finding",
             rfc3339(last_run, 0),
             local.name()
         ))
     }
 
-    /// The earliest time since which the schedule is known to be the same. The time of a field manager also moves when
-    /// it changes another field, so the run history of an observed CronJob often knows an earlier one.
-    fn schedule_unchanged_since(&self) -> Option<WallTime> {
+    /// Whether the run history shows an edit of the schedule since `last_run`. The time of a field manager shows none,
+    /// because it moves with each of that manager's fields.
+    fn is_edited_since(&self, last_run: WallTime) -> bool {
         let history = self.history.get();
-        let is_observed_schedule = history.scheduling.observed_schedule == Some(fingerprint(self));
-        let by_history = history.scheduling.observed.max(history.edited_at()).filter(|_| is_observed_schedule);
-        by_history.into_iter().chain(self.schedule_written_at).min()
+        // An observer stores an edit only when the next run of the old schedule is due.
+        let has_other_schedule = history.scheduling.observed_schedule.is_some_and(|stored| stored != fingerprint(self));
+        let has_unstored_edit = has_other_schedule && history.scheduling.next >= Some(last_run);
+        has_unstored_edit || history.edited_at() >= Some(last_run)
     }
 }
 
