@@ -222,9 +222,19 @@ fn an_upgrade_changes_the_mode_or_drops_the_receivers_only_if_asked_to(plane: &C
     assert!(["--observe=all", "--watchdog=", "green-cronjob-controller-slack"].into_iter().all(has_flag));
 
     // The old Pods need the Secret until the rollout has ended.
+    let secret = || plane.ctl("get secret green-cronjob-controller-slack -n green -o jsonpath={.metadata.uid}{.data}");
+    let before = secret();
     run("upgrade", &["--reset-then-reuse-values", "--set=notifications.slackUrl=", receivers]).unwrap();
     assert!(!has_flag("green-cronjob-controller-slack"));
-    plane.kubectl_ok(&["get", "secret", "green-cronjob-controller-slack", "-n", "green"]);
+    assert_eq!(secret(), before);
+
+    // Helm 3 rolls back only if each object that exists is part of the present revision.
+    let mut rollback = Command::new(&helm);
+    rollback.env_clear().env("HOME", plane.path("")).env("KUBECONFIG", plane.admin_kubeconfig());
+    let output = rollback.args(["rollback", "green", "--namespace=green"]).output().unwrap();
+    assert!(output.status.success(), "{:?}", spoken(&output));
+    assert!(has_flag("green-cronjob-controller-slack"));
+    assert_eq!(secret(), before);
 }
 
 /// Tries an install with a watchdog in the namespace `tight`, beside a quota with these `hard` limits.
