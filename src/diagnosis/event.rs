@@ -72,9 +72,11 @@ impl StoredEvent {
         format!("Last Warning: {reason}: {}", text::head(&self.message)).into()
     }
 
+    /// `image` is masked.
     pub(super) fn is_failed_pull_of(&self, image: &str) -> bool {
         let message = self.message.unmasked();
-        self.reason == "Failed" && message.starts_with("Failed to pull image ") && message.contains(image)
+        let has_parts = image.split("***").all(|part| message.contains(part));
+        self.reason == "Failed" && message.starts_with("Failed to pull image ") && has_parts
     }
 
     /// When this Warning stops being valid. Kubernetes never withdraws one, but repeats it while the problem lasts,

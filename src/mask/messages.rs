@@ -6,7 +6,8 @@
 
 use std::ops::Range;
 
-use super::{Mask, names, replace, replace_new, rules, secret_ranges};
+use super::omissions::Omissions;
+use super::{Mask, names, replace, replace_new, rules, search_without_colors, secret_ranges};
 use crate::util::pattern::Pattern;
 
 /// The first capture group is the name of an object or an image.
@@ -21,8 +22,10 @@ static OBJECT_NAME: Pattern = Pattern::new(
 static POLICY_LIST: Pattern = Pattern::new(r"the\x20following\x20policies :? \s+ ((?s).*)");
 /// A policy or a rule in that list. A reason continues on lines that are indented further.
 static POLICY_NAME: Pattern = Pattern::new(r"^ (?:\x20\x20)? ([\w./-]+ (?: :\x20 [\w.-]+ )?) : (?:\x20|$)");
-/// A line break before an indented line, with the white space around it.
-static FOLD: Pattern = Pattern::new(r"[\x20\t]* \r?\n [\x20\t]+");
+/// The digest of an image, which looks like a password or a token.
+static DIGEST: Pattern = Pattern::new(r"(?: @ | \b ) sha(?:256|384|512) : [\da-f]{64,128} \b");
+/// A URL, or a user with a password.
+static MAY_HAVE_CREDENTIALS: Pattern = Pattern::new(r":// | : .* @");
 
 impl Mask {
     /// Masks `message`, and returns what has become of its first `shown_bytes`. `variables` are the names of those that
@@ -31,11 +34,9 @@ impl Mask {
         let searched = without_names(message);
         let mut ranges = secret_ranges(&searched, variables);
         ranges.extend(self.matches(message));
-        let folds = Folds::of(message);
-        if !folds.0.is_empty() {
-            let mut unfolded = secret_ranges(&folds.remove_from(&searched), variables);
-            unfolded.extend(self.matches(&folds.remove_from(message)));
-            ranges.extend(unfolded.into_iter().map(|range| folds.restore(range.start)..folds.restore(range.end)));
+        if let Some(folds) = Omissions::folds(message) {
+            ranges.extend(folds.search(&searched, |unfolded| secret_ranges(unfolded, variables)));
+            ranges.extend(folds.search(message, |unfolded| self.matches(unfolded)));
         }
         for range in &mut ranges {
             range.end = range.end.min(shown_bytes);
@@ -43,62 +44,38 @@ impl Mask {
         replace(&message[..shown_bytes], ranges)
     }
 
+    /// Masks the name of an image, which a user may have written with credentials.
+    pub(crate) fn apply_to_image(&self, image: &str) -> String {
+        let message = format!("image \"{image}\"");
+        let masked = self.apply_to_message(&message, message.len(), &[]);
+        masked.trim_start_matches("image \"").trim_end_matches('"').to_owned()
+    }
+
     /// Masks a stored message, which may be older than a pattern or a rule. Returns `None` if there is nothing more to
     /// mask. It has been cut and joined into one line, so only the rules apply that do not depend on its layout.
     pub(crate) fn update_message(&self, stored: &str) -> Option<String> {
-        let searched = without_names(stored);
-        let assigned = names::values(&searched, &[]).into_iter().filter(|value| value.is_assigned);
-        let mut ranges: Vec<_> = assigned.map(|value| value.range).collect();
-        ranges.extend(rules::secrets(&searched));
-        ranges.extend(rules::url_parts(&searched));
+        let mut ranges = search_without_colors(&without_names(stored), |searched| {
+            let assigned = names::values(searched, &[]).into_iter().filter(|value| value.is_assigned);
+            let mut ranges: Vec<_> = assigned.map(|value| value.range).collect();
+            ranges.extend(rules::secrets(searched));
+            ranges.extend(rules::url_parts(searched));
+            ranges
+        });
         ranges.extend(self.matches(stored));
         replace_new(stored, ranges)
     }
 }
 
-/// The places at which the lines of a message are folded, in order.
-struct Folds(Vec<Fold>);
-
-struct Fold {
-    /// Its white space in the message.
-    range: Range<usize>,
-    /// Where the text after it begins once each fold is one space.
-    unfolded_end: usize,
-}
-
-impl Folds {
-    fn of(message: &str) -> Self {
-        let (mut folds, mut removed_bytes) = (Vec::new(), 0);
-        for range in FOLD.find_all(message) {
-            removed_bytes += range.len() - 1;
-            folds.push(Fold { unfolded_end: range.end - removed_bytes, range });
-        }
-        Self(folds)
-    }
-
-    /// `message` with one space in place of each fold.
-    fn remove_from(&self, message: &str) -> String {
-        let (mut unfolded, mut start) = (String::with_capacity(message.len()), 0);
-        for fold in &self.0 {
-            unfolded.push_str(&message[start..fold.range.start]);
-            unfolded.push(' ');
-            start = fold.range.end;
-        }
-        unfolded + &message[start..]
-    }
-
-    /// The position in the message that has moved to `position` in the result of [`Self::remove_from`].
-    fn restore(&self, position: usize) -> usize {
-        let earlier_folds = &self.0[..self.0.partition_point(|fold| fold.unfolded_end <= position)];
-        earlier_folds.last().map_or(position, |fold| fold.range.end + position - fold.unfolded_end)
-    }
-}
-
-/// `message` with the same length, and with `x` in place of each character of a name.
+/// `message` with the same length, with `x` in place of each character of a name, and spaces in place of a digest.
 fn without_names(message: &str) -> String {
     let mut blanked = message.to_owned();
+    for digest in DIGEST.find_all(message) {
+        blanked.replace_range(digest.clone(), &" ".repeat(digest.len()));
+    }
     for name in OBJECT_NAME.groups(message).chain(policy_names(message)) {
-        blanked.replace_range(name.clone(), &"x".repeat(name.len()));
+        if !MAY_HAVE_CREDENTIALS.is_match(&blanked[name.clone()]) {
+            blanked.replace_range(name.clone(), &"x".repeat(name.len()));
+        }
     }
     blanked
 }

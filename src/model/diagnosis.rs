@@ -164,14 +164,17 @@ impl From<FailureKind> for Diagnosis {
 }
 
 impl Diagnosis {
-    /// A copy in which `mask` has been applied to the message and the output, or `None` if it finds nothing more to mask.
+    /// A copy in which `mask` has been applied to the message, the image and the output, or `None` if it finds nothing more to mask.
     pub(super) fn masked_again(&self, mask: &Mask) -> Option<Self> {
         let message = self.message.as_deref().and_then(|message| mask.update_message(message));
         let output = self.termination_message.as_deref().and_then(|output| mask.update(output));
-        if message.is_none() && output.is_none() {
+        let image = self.object.as_deref().filter(|_| self.kind == FailureKind::ImagePull);
+        let image = image.and_then(|image| Some(mask.apply_to_image(image)).filter(|masked| masked != image));
+        if message.is_none() && output.is_none() && image.is_none() {
             return None;
         }
         let mut copy = self.clone();
+        copy.object = image.map(Into::into).or(copy.object);
         copy.message = message.map(Into::into).or(copy.message);
         copy.termination_message = output.map(Into::into).or(copy.termination_message);
         Some(copy)

@@ -7,7 +7,17 @@ fn masked(message: &str) -> String {
 }
 
 /// A message, and the words of it that a user needs.
-const WITH_SECRETS: [(&str, &str); 9] = [
+const WITH_SECRETS: [(&str, &str); 19] = [
+    ("denied the request: DB_PASSWORD has plain value made-up; use a Secret", "has plain value ***; use a Secret"),
+    ("env 'API_TOKEN' contains a hard-coded value \"made-up two\" in container main", "in container main"),
+    ("DB_PASSWORD is set to made-up, which is not allowed", "which is not allowed"),
+    ("API_KEY must not have the literal value made-up-8", "must not have the literal value"),
+    ("Failed to apply default image tag \"https://bot:made-up@host/app:1\": invalid reference format", "@host/app:1"),
+    ("Back-off pulling image \"https://bot:made-up@host/app:1\"", "@host/app:1"),
+    ("Failed to pull image \"bot:made-up@registry.example/app:1\": not found", "@registry.example/app:1"),
+    ("MountVolume.SetUp failed for volume \"smb://bot:made-up@files/share\" : timed out", "@files/share"),
+    ("hook failed: \u{1b}[31mpassword\u{1b}[0m=\u{1b}[1mmade-up\u{1b}[0m was refused", "was refused"),
+    ("message: \"\\x1b[31mpass=made-up \\u001b[0mAuthorization: \\x1b[1mBearer made-up\"", "message: "),
     (
         "MountVolume.MountDevice failed for volume \"archive\" : rpc error: code = Internal desc = mount failed: exit \
          status 32\nMounting command: mount\nMounting arguments: -t cifs -o username=ledger,password=made-up-42 \
@@ -49,7 +59,11 @@ const WITH_SECRETS: [(&str, &str); 9] = [
     (r#"Invalid value: {"Env":[{"Name":"API_TOKEN","Value":"made-up-7"}]}: field is immutable"#, "field is immutable"),
 ];
 
-const WITHOUT_SECRETS: [&str; 12] = [
+const WITHOUT_SECRETS: [&str; 16] = [
+    "DB_PASSWORD has a plain value instead of a secretKeyRef",
+    "API_TOKEN has no value. Set it from a Secret",
+    "Back-off pulling image \"token:1.2@sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\"",
+    "registry.example/app@sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08: not found",
     "admission webhook \"validate.kyverno.svc-fail\" denied the request: resource Pod/shop/sync-29984736-k2x9w was \
      blocked due to the following policies mounts: limit-api-token: 'validation error: Mount it as a volume.'",
     "resource Job/shop/sync-29984736 was blocked due to the following policies \n\nno-plain-password:\n  \

@@ -105,6 +105,21 @@ async fn the_options_of_a_mount_are_masked() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_password_in_the_name_of_an_image_is_masked() {
+    let image = "https://bot:made-up-1@registry.example/app:1";
+    let scene = Scene::with_pattern(Mode::Adopted, BATCH).await;
+    scene.until("08:00:05").await;
+    let message = format!("Failed to apply default image tag \"{image}\": couldn't parse image name \"{image}\"");
+    let waiting = json!({"waiting": {"reason": "InvalidImageName", "message": message}});
+    create_pod(&scene.world, BATCH, "Pending", waiting).await;
+    let pods = cronjob_controller::sandbox::resources::find("", "v1", "pods").unwrap();
+    let mut pod = scene.world.sandbox.get(pods, "default", "p").unwrap();
+    pod["spec"]["containers"][0]["image"] = image.into();
+    assert!(scene.world.sandbox.store_unvalidated(pods, &pod));
+    scene.expect_reason("@registry.example/app:1").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_status_of_a_pod_is_masked() {
     for reason in ["CreateContainerError", "ErrImagePull"] {
         let scene = Scene::with_pattern(Mode::Adopted, BATCH).await;
