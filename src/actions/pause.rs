@@ -6,15 +6,18 @@
 use anyhow::ensure;
 use serde_json::{Value, json};
 
+use super::managers::ChangedCronJob;
 use super::target::{Target, annotation};
 use crate::api::{rfc3339, wire};
 use crate::client::{CommandScope, FieldOwners, FieldPath, Suspect, find_leader, is_created_by_built_in, is_readopted};
 use crate::model::{Adoption, StoredHistory, WallTime};
 use crate::plan::PREFIX;
-use crate::query::{DueRuns, text};
+use crate::query::{CronJobRecord, DueRuns, text};
 
 const PAUSE_UNTIL: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/pause-until"]);
 const RESUME: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/resume"]);
+/// The fields that [`resume`] changes.
+pub(crate) const RESUMED_FIELDS: [FieldPath; 3] = [FieldPath::SUSPEND, PAUSE_UNTIL, RESUME];
 
 /// Sets `spec.suspend` to true.
 pub(crate) async fn suspend(target: &mut Target<'_>) -> anyhow::Result<()> {
@@ -65,7 +68,10 @@ pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime, is_nam
 }
 
 /// Ends every kind of pause: `spec.suspend`, the `pause-until` annotation and a pause after failures.
-pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
+///
+/// The caller must restore the managers of [`RESUMED_FIELDS`] afterwards, even if the CronJob was not paused: an earlier
+/// `resume` may have left them, or the pause may have ended in another way.
+pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<ChangedCronJob> {
     // The annotation is looked up in the raw object, because the parsed policy omits an invalid value.
     let (object, until) = (target.refresh().await?, format!("{PREFIX}pause-until"));
     let (cronjob, mut patch) = (target.cronjob(), Value::Null);
@@ -81,23 +87,18 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<()> {
     if cronjob.spec.suspend {
         patch["spec"]["suspend"] = false.into();
     }
-    let fields = [FieldPath::SUSPEND, PAUSE_UNTIL, RESUME];
     if patch.is_null() {
-        // The field managers may still need restoring: an earlier `resume` may have been interrupted, or the pause may
-        // have ended in another way.
-        target.restore_managers(&fields).await?;
         target.announce(&format!("is not paused{}", next_run(target)));
-        return Ok(());
+    } else {
+        patch_pause_fields(target, object, &patch, "pauses it again").await?;
+        target.announce(&format!("resumed{}", next_run(target)));
+        // This uses the patch's response. In any later version, a controller may already have started the run.
+        if let Some(due_runs) = target.snapshot.due_after_resume(target.as_of) {
+            warn_of_due_runs(target, &due_runs);
+        }
     }
-    patch_pause_fields(target, object, &patch, "pauses it again").await?;
-    // This uses the patch's response. In any later version, a controller may already have started the run.
-    let due_runs = target.snapshot.due_after_resume(target.as_of);
-    target.restore_managers(&fields).await?;
-    target.announce(&format!("resumed{}", next_run(target)));
-    if let Some(due_runs) = due_runs {
-        warn_of_due_runs(target, &due_runs);
-    }
-    Ok(())
+    let jobs = target.snapshot.jobs.iter().flatten().map(|job| job.job.clone()).collect();
+    Ok(ChangedCronJob { cronjob: CronJobRecord::clone(&target.snapshot.cronjob), jobs })
 }
 
 fn warn_of_due_runs(target: &Target<'_>, due: &DueRuns) {

@@ -44,8 +44,9 @@ impl CommandScope {
         let needs_all_names = is_query && !matches!(selection, Selection::EarlierNames(_));
         let decode = if is_query { CronJobRecord::decode } else { CronJobRecord::decode_whole };
         let mut cronjobs = Vec::new();
+        let served = flavors.len();
         for (flavors, name) in requests {
-            let mut found = Vec::new();
+            let mut found: Vec<CronJobRecord> = Vec::new();
             let visit =
                 |flavor, text: &str| found.extend(decode(flavor, text).map_err(|error| report.error(error.told())));
             let errors = self.visit_cronjobs(client, flavors, name, labels, visit).await;
@@ -57,6 +58,9 @@ impl CommandScope {
                     None => return Err(error),
                 }
             }
+            // The user has chosen one API, so the other was not read.
+            let is_api_chosen = self.api.is_some() || flavors.len() < served;
+            found.iter_mut().for_each(|cronjob| cronjob.may_have_namesake = is_api_chosen);
             match (name, &found[..]) {
                 (Some(name), []) if needs_all_names => bail!("CronJob {name:?} not found in {self}"),
                 (Some(name), []) => report.error(format!("CronJob {name:?} not found in {self}")),
@@ -68,6 +72,9 @@ impl CommandScope {
         }
         cronjobs.sort_by(|one, other| (&one.key, one.flavor).cmp(&(&other.key, other.flavor)));
         cronjobs.dedup_by(|one, other| one.uid == other.uid);
+        for namesakes in cronjobs.chunk_by_mut(|one, other| one.key == other.key).filter(|group| group.len() > 1) {
+            namesakes.iter_mut().for_each(|cronjob| cronjob.may_have_namesake = true);
+        }
         Ok(cronjobs)
     }
 
@@ -151,20 +158,22 @@ impl CronJobRecord {
     }
 
     /// Returns the ownership of `fields` to the field managers that had it before a command changed them. The record
-    /// must hold the whole object; see [`Self::json`].
+    /// must hold the whole object; see [`Self::json`]. Call it only if no other controller can be starting a run.
     pub(crate) async fn restore_managers(&mut self, client: &Client, fields: &[FieldPath]) -> anyhow::Result<()> {
-        let make_patch = |live: &Self| {
-            Ok(FieldOwners(&live.json())
-                .restore_managers(&client.field_manager, fields)
-                .filter(|_| client.dry_run == DryRun::None))
-        };
-        let result = self.update(client, "", make_patch).await;
+        let result = self.update(client, "", |live| Ok(live.managers_patch(client, fields))).await;
         result.map(drop).context("cannot give its fields back to their managers; repeat the command")
     }
 
+    /// The patch of [`Self::restore_managers`], if one is needed.
+    pub(crate) fn managers_patch(&self, client: &Client, fields: &[FieldPath]) -> Option<Value> {
+        let patch = FieldOwners(&self.json()).restore_managers(&client.field_manager, fields);
+        patch.filter(|_| client.dry_run == DryRun::None)
+    }
+
     fn replace(&mut self, object: &Value) -> anyhow::Result<()> {
-        let live = Self::decode_whole(self.flavor, &object.to_string())?;
+        let mut live = Self::decode_whole(self.flavor, &object.to_string())?;
         ensure!(live.uid == self.uid, "it was recreated meanwhile; repeat the command");
+        live.may_have_namesake = self.may_have_namesake;
         *self = live;
         Ok(())
     }

@@ -31,8 +31,8 @@ pub(crate) struct CronJobRecord {
     pub(crate) suspended_at: Option<WallTime>,
     /// When a manager of any field of the spec last wrote.
     pub(crate) spec_written_at: Option<WallTime>,
-    /// A time since which `spec.schedule` has had its value. It may have had it for longer.
-    pub(crate) schedule_written_at: Option<WallTime>,
+    /// Whether the other API may have a CronJob of this name, so that a command must say which one it means.
+    pub(crate) may_have_namesake: bool,
     /// When our controller last wrote to the CronJob.
     written_by_us: Option<WallTime>,
     /// The whole object as JSON text, if the command needs it. A parsed `Value` would take many times the memory.
@@ -98,19 +98,10 @@ impl CronJobRecord {
             managers.iter().filter(|entry| entry.manager == FIELD_MANAGER).filter_map(|entry| entry.time).max();
         let spec_managers = managers.iter().filter(|entry| entry.fields_v1.get().contains(r#""f:spec""#));
         let spec_written_at = spec_managers.filter_map(|entry| entry.time).max();
-        let schedule_managers = managers.iter().filter(|entry| entry.fields_v1.get().contains(r#""f:schedule""#));
-        let schedule_written_at = schedule_managers.filter_map(|entry| entry.time).min();
         let suspender = managers.into_iter().find(|entry| object.spec.suspend && owns_suspend(entry));
         let suspended_at = suspender.as_ref().and_then(|manager| manager.time);
         let suspended_by = suspender.map(|manager| manager.manager);
-        Ok(Self {
-            suspended_by,
-            suspended_at,
-            spec_written_at,
-            schedule_written_at,
-            written_by_us,
-            ..Self::of(flavor, object, controller)
-        })
+        Ok(Self { suspended_by, suspended_at, spec_written_at, written_by_us, ..Self::of(flavor, object, controller) })
     }
 
     /// A record without any information from `managedFields`, for a CronJob whose controller is already known.
@@ -122,7 +113,7 @@ impl CronJobRecord {
             suspended_by: None,
             suspended_at: None,
             spec_written_at: None,
-            schedule_written_at: None,
+            may_have_namesake: false,
             written_by_us: None,
             text: None,
             marks: OnceLock::new(),

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::{CONCURRENCY, Client, CommandReporter, CronJobRecord};
 use crate::client::{ConflictingOwner, FieldOwners, FieldPath, Marks, is_readopted};
+use crate::model::{Adoption, HAND_BACK_ANNOTATION};
 use crate::plan::PREFIX;
 use crate::util::percent;
 
@@ -140,10 +141,16 @@ impl CronJobRecord {
         change: fn(&Marks) -> anyhow::Result<Marks>,
     ) -> anyhow::Result<bool> {
         let make_patch = |live: &Self| {
-            let target = Some(change(live.marks())?).filter(|target| target != live.marks());
-            Ok(target.map(|target| {
-                FieldOwners(&live.json()).record_previous_managers(&[FieldPath::DEADLINE], target.patch())
-            }))
+            let target = change(live.marks())?;
+            if target == *live.marks() {
+                return Ok(None);
+            }
+            let mut patch = FieldOwners(&live.json()).record_previous_managers(&[FieldPath::DEADLINE], target.patch());
+            // A release ends a hand-back. A separate write could conflict with the built-in controller's next run.
+            if target.is_being_handed_back && target.adoption() != Adoption::Marked {
+                patch["metadata"]["annotations"][HAND_BACK_ANNOTATION] = Value::Null;
+            }
+            Ok(Some(patch))
         };
         self.update(client, "", make_patch).await
     }

@@ -6,11 +6,12 @@
 //! 2. Unmark the CronJob: remove the adoption label and restore `spec.startingDeadlineSeconds`.
 //! 3. Record the Jobs that a running controller has created in the meantime.
 //! 4. Remove the finalizers. Until then they keep the Jobs in existence, so that their names cannot be used again.
+//! 5. Restore the field managers, once the built-in controller has recorded any run that it starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use futures::{StreamExt, stream};
 use tokio::time::Instant;
 
@@ -22,11 +23,13 @@ use super::waiters::Waiters;
 use super::{
     CONCURRENCY, Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection,
 };
+use crate::actions::{ChangedCronJob, ManagerRestoration};
 use crate::api::{status_patch, wire};
 use crate::client::{FieldPath, Marks};
 use crate::model::{Adoption, MANAGED_LABEL, Uid};
 use crate::query::text;
 use crate::reconcile::finalizer::owner_of;
+use crate::schedule::Zone;
 
 /// Time for a running controller to see the change and finish its requests. It is also the polling interval of
 /// `--wait`.
@@ -126,7 +129,11 @@ impl Release<'_> {
             selected.contains(owner) || matches!(selection, Selection::All) && !kept.contains(owner)
         });
         let cleanups = stream::iter(released).map(|entry| self.clean_up(entry, &jobs)).buffer_unordered(CONCURRENCY);
-        client.progress.count_stream("Cleaning up CronJobs", cleanups).collect::<()>().await;
+        let released = client.progress.count_stream("Cleaning up CronJobs", cleanups).collect().await;
+        let fields = &[FieldPath::DEADLINE];
+        ManagerRestoration { client, report, command: "release", fields, default_zone: Zone::UTC }
+            .run(released)
+            .await?;
         let others = jobs.iter().filter(|(owner, _)| !selected.contains(owner)).flat_map(|(_, jobs)| jobs);
         let orphans = others.filter(|entry| entry.job.finalizer.is_some());
         for job in client.progress.count("Cleaning up Jobs", orphans) {
@@ -255,14 +262,15 @@ impl Release<'_> {
             entry.release_warnings().into_iter().for_each(|warning| self.report.warning(warning));
         }
         let unmarked = entry.set_marks(self.client, Marks::released).await?;
-        entry.restore_managers(self.client, &[FieldPath::DEADLINE]).await?;
         if self.hands_back() {
             hand_back::finish(self.client, entry).await?;
         }
-        ensure!(
-            self.client.dry_run == DryRun::Client || !entry.marks().has_placeholder_deadline(),
-            "an admission policy or webhook marked it again; remove the label {MANAGED_LABEL} from its namespace first"
-        );
+        if self.client.dry_run != DryRun::Client && entry.marks().has_placeholder_deadline() {
+            entry.restore_managers(self.client, &[FieldPath::DEADLINE]).await?;
+            bail!(
+                "an admission policy or webhook marked it again; remove the label {MANAGED_LABEL} from its namespace first"
+            );
+        }
         Ok(match (unmarked, recorded) {
             (true, _) => Some("released"),
             (false, true) => Some("runs recorded"),
@@ -308,15 +316,18 @@ impl Release<'_> {
     }
 
     /// Records the runs of an unmarked CronJob once more, and then removes the run finalizer from its Jobs.
-    async fn clean_up(&self, mut entry: CronJobRecord, jobs: &JobsByOwner) {
+    async fn clean_up(&self, mut entry: CronJobRecord, jobs: &JobsByOwner) -> ChangedCronJob {
+        let own = jobs.get(&entry.uid).map_or(&[][..], Vec::as_slice);
         if let Err(error) = self.record(&mut entry, jobs).await {
-            return self.report.error(format!("{entry}: {error:#}"));
-        }
-        for job in jobs.get(&entry.uid).into_iter().flatten().filter(|entry| entry.job.finalizer.is_some()) {
-            if let Err(error) = self.remove_finalizer(job).await {
-                self.report.error(format!("{job}: {error:#}"));
+            self.report.error(format!("{entry}: {error:#}"));
+        } else {
+            for job in own.iter().filter(|entry| entry.job.finalizer.is_some()) {
+                if let Err(error) = self.remove_finalizer(job).await {
+                    self.report.error(format!("{job}: {error:#}"));
+                }
             }
         }
+        ChangedCronJob { cronjob: entry, jobs: own.iter().map(|entry| entry.job.job.clone()).collect() }
     }
 
     /// Removes the run finalizer from a Job that belongs to none of the selected CronJobs, unless its CronJob still

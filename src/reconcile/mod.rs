@@ -61,7 +61,7 @@ pub(crate) use request::{
     ReconcileRequest, ReconcileResponse,
 };
 pub use step::Settings;
-pub(crate) use step::{HistoryHandle, PORTION, Present, Reconcile};
+pub(crate) use step::{HistoryHandle, PORTION, Present, Reconcile, has_unrecorded_run};
 pub(crate) use watch::on_name_freed;
 
 for_tests! {

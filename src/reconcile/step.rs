@@ -59,6 +59,7 @@ use chrono::TimeDelta;
 
 pub(crate) use self::deletion_budget::PORTION;
 pub(crate) use self::driver::Reconcile;
+pub(crate) use self::dry_run::has_unrecorded_run;
 pub(crate) use self::history_handle::HistoryHandle;
 pub(super) use self::lapse::Attendance;
 pub(super) use self::observed::GateState;

@@ -172,7 +172,7 @@ const MODULES: &[Module] = &[
     },
     Module {
         name: "actions",
-        may_use: &["model", "schedule", "plan", "api", "client", "query"],
+        may_use: &["model", "mask", "clock", "schedule", "plan", "api", "reconcile", "client", "query"],
         forbidden_crates: &["axum", "clap"],
     },
     Module {
@@ -204,6 +204,8 @@ const MODULES: &[Module] = &[
             "reconcile",
             "cluster",
             "query",
+            "actions::ChangedCronJob",
+            "actions::ManagerRestoration",
             "jobs::PodAdditions",
             "jobs::Mandate",
             "jobs::held_pods",

@@ -1,11 +1,11 @@
-//! Predicts what the upstream controller would write if it reconciled a CronJob, so that our writes to an observed
-//! CronJob can avoid conflicts with it. The prediction is a dry run: a reconcile of the CronJob without our
+//! Predicts what the upstream controller would write if it reconciled a CronJob, so that our writes to a CronJob
+//! that it runs can avoid conflicts with it. The prediction is a dry run: a reconcile of the CronJob without our
 //! annotations, whose requests are served from the cache and never sent.
 
 use std::sync::Arc;
 
 use super::{Reconcile, Settings};
-use crate::model::{ApiFailure, CronJob, Finish, Job, ObjectKey, Uid, WallTime};
+use crate::model::{ApiFailure, Finish, Job, ObjectKey, Uid, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::cache::JobCache;
 use crate::reconcile::memory::Memory;
@@ -24,12 +24,12 @@ pub(super) enum UpstreamWrite {
 /// The most costly write of the upstream controller from `now` to `until`, if neither the CronJob nor its Jobs change.
 pub(super) fn upstream_write(
     settings: Settings,
-    cronjob: &Arc<CronJob>,
+    cronjob: &CronJobObject,
     cache: &dyn JobCache,
     now: WallTime,
     until: WallTime,
 ) -> UpstreamWrite {
-    let dry_run = DryRun { settings, cronjob: Arc::new(CronJobObject::plain(cronjob.clone())), cache };
+    let dry_run = DryRun { settings, cronjob: Arc::new(as_upstream_sees_it(cronjob)), cache };
     let (mut write, next_due) = dry_run.reconcile_at(now);
     if let Some(due) = next_due.filter(|due| *due <= until) {
         write = write.max(dry_run.reconcile_at(due).0);
@@ -39,6 +39,43 @@ pub(super) fn upstream_write(
         write = write.max(UpstreamWrite::Upkeep);
     }
     write
+}
+
+/// Whether the upstream controller starts a run by `until`, or has started one that the status does not show yet.
+/// `jobs` are the Jobs of the CronJob, and may lack the newest.
+pub(crate) fn has_unrecorded_run(
+    settings: Settings,
+    cronjob: &CronJobObject,
+    jobs: &[Arc<Job>],
+    now: WallTime,
+    until: WallTime,
+) -> bool {
+    // With the Job of an unrecorded run left out, the dry run creates it.
+    let recorded = jobs.iter().filter(|job| cronjob.status.active.iter().any(|entry| entry.uid == job.uid));
+    upstream_write(settings, cronjob, &OwnJobs(recorded.cloned().collect()), now, until) == UpstreamWrite::Run
+}
+
+/// The CronJob without our annotations. With a deadline of 0 the upstream controller does only its upkeep, as for a
+/// suspended CronJob. The spec does not have that 0 if the CronJob has a real deadline too.
+fn as_upstream_sees_it(object: &CronJobObject) -> CronJobObject {
+    let mut cronjob = object.cronjob.clone();
+    if object.has_zero_deadline() {
+        Arc::make_mut(&mut cronjob).spec.suspend = true;
+    }
+    CronJobObject::plain(cronjob)
+}
+
+/// The Jobs of one CronJob.
+struct OwnJobs(Vec<Arc<Job>>);
+
+impl JobCache for OwnJobs {
+    fn children(&self, _owner: &Uid) -> Vec<Arc<Job>> {
+        self.0.clone()
+    }
+
+    fn get(&self, key: &ObjectKey) -> Option<Arc<Job>> {
+        self.0.iter().find(|job| job.key == *key).cloned()
+    }
 }
 
 struct DryRun<'a> {

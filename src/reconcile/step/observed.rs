@@ -18,7 +18,7 @@ use super::outputs::Outputs;
 use super::phase::{Flow, Handoff, NewBase, Next, Phase, PhaseContext, Purpose};
 use super::problems::report_problems;
 use super::{Settings, cronjob_of};
-use crate::model::{CronJob, EventType, Job, Role, WallTime};
+use crate::model::{EventType, Job, Role, WallTime};
 use crate::plan::CronJobObject;
 use crate::reconcile::journal::Journal;
 use crate::reconcile::memory::Memory;
@@ -125,7 +125,7 @@ fn observation_start(inputs: &Inputs<'_>, journal: &Journal) -> WallTime {
 /// checked here.
 pub(super) fn pass_write_gate(inputs: &Inputs<'_>, memory: &mut Memory, outputs: &mut Outputs) -> bool {
     let (settings, now) = (Settings { flavor: inputs.profile.flavor, local_zone: inputs.local }, inputs.time);
-    let expected = upstream_write(settings, &as_upstream_sees_it(inputs), inputs.cache, now, now + HORIZON);
+    let expected = upstream_write(settings, &inputs.base, inputs.cache, now, now + HORIZON);
     let newest_run = scheduled_children(inputs).map(|(at, _)| at).max();
     let gate = memory.gate.get_or_insert_default();
     let upkeep_since = gate.upkeep_since.take().unwrap_or(now).min(now);
@@ -146,16 +146,6 @@ pub(super) fn pass_write_gate(inputs: &Inputs<'_>, memory: &mut Memory, outputs:
     }
     outputs.requeue_by(closed_until);
     closed_until.is_none()
-}
-
-/// The CronJob for the gate's prediction. With a deadline of 0 the other controller does only its upkeep, as for a
-/// suspended CronJob. `base` does not have that 0 if the CronJob has a real deadline too.
-fn as_upstream_sees_it(inputs: &Inputs<'_>) -> Arc<CronJob> {
-    let mut cronjob = inputs.base.cronjob.clone();
-    if inputs.base.has_zero_deadline() {
-        Arc::make_mut(&mut cronjob).spec.suspend = true;
-    }
-    cronjob
 }
 
 /// The Jobs of the scheduled runs, each with its scheduled time.

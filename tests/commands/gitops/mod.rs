@@ -1,6 +1,7 @@
 //! The commands on objects that another tool manages, on a real API server. kubectl plays each tool, with that tool's
 //! field manager, labels and annotations.
 
+mod due_runs;
 mod installation;
 mod owners;
 mod resume;
@@ -46,6 +47,13 @@ async fn plane_with_controller() -> ControlPlane {
 fn recreate(plane: &ControlPlane, tool: &str, object: &Value) {
     plane.ctl("delete cronjob task --ignore-not-found");
     plane.send(tool, object);
+}
+
+fn managers_of(plane: &ControlPlane, name: &str, spec_field: &str) -> Vec<Value> {
+    let object = plane.json(&format!("get cronjob {name} --show-managed-fields"));
+    let entries = object["metadata"]["managedFields"].as_array().unwrap().iter();
+    let owners = entries.filter(|entry| entry["fieldsV1"]["f:spec"][format!("f:{spec_field}")].is_object());
+    owners.map(|entry| entry["manager"].clone()).collect()
 }
 
 /// Asserts that the command succeeds with exactly one warning for each of `expected`, which contains that text.

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    HELM_RELEASE, KUSTOMIZATION, UPDATING_HELM_RELEASE, adopted_task, assert_warns, plane_with_controller, recreate,
-    task,
+    HELM_RELEASE, KUSTOMIZATION, UPDATING_HELM_RELEASE, adopted_task, assert_warns, managers_of, plane_with_controller,
+    recreate, task,
 };
 use crate::support::controlplane::{ControlPlane, Options};
 
@@ -18,13 +18,6 @@ fn explicit_task() -> Value {
     object
 }
 
-fn managers_of(plane: &ControlPlane, spec_field: &str) -> Vec<Value> {
-    let object = plane.json("get cronjob task --show-managed-fields");
-    let entries = object["metadata"]["managedFields"].as_array().unwrap().iter();
-    let owners = entries.filter(|entry| entry["fieldsV1"]["f:spec"][format!("f:{spec_field}")].is_object());
-    owners.map(|entry| entry["manager"].clone()).collect()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a control plane"]
 async fn a_helm_release_is_named_with_and_without_server_side_apply_and_gets_its_fields_back() {
@@ -36,13 +29,13 @@ async fn a_helm_release_is_named_with_and_without_server_side_apply_and_gets_its
         recreate(&plane, tool, &explicit_task());
         assert_warns(&plane, "pause task", &[&ends_pause]);
         assert_warns(&plane, "resume task", &[]);
-        assert_eq!(managers_of(&plane, "suspend"), ["helm-controller"], "{tool}");
+        assert_eq!(managers_of(&plane, "task", "suspend"), ["helm-controller"], "{tool}");
 
         assert_warns(&plane, "adopt task --force", &[&ends_adoption]);
         assert_warns(&plane, "pause task --until 2h", &[&ends_adoption]);
         assert_warns(&plane, "resume task", &[]);
         assert_warns(&plane, "release task", &[]);
-        assert_eq!(managers_of(&plane, "startingDeadlineSeconds"), ["helm-controller"], "{tool}");
+        assert_eq!(managers_of(&plane, "task", "startingDeadlineSeconds"), ["helm-controller"], "{tool}");
 
         recreate(&plane, tool, &adopted_task());
         assert_warns(&plane, "release task", &["remove the adoption marks from its chart or its HelmRelease"]);
