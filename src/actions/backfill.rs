@@ -1,5 +1,6 @@
 //! The commands `backfill` and `dismiss`.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use anyhow::{anyhow, bail, ensure};
@@ -10,7 +11,8 @@ use super::target::Target;
 use super::trigger::blocker;
 use crate::api::rfc3339;
 use crate::client::FieldOwners;
-use crate::model::{Outstanding, Policy, WallTime};
+use crate::mask::Mask;
+use crate::model::{Environment, Outstanding, Policy, WallTime};
 use crate::plan::{Budget, Plan, Prospect, UserTime};
 use crate::query::{CronJobRecord, CronJobSnapshot, text};
 
@@ -19,6 +21,15 @@ const ONLY_ADOPTED: &str = "Outstanding times can be run or dismissed only while
 /// A range as the value of a request has it.
 fn range_text(first: WallTime, last: WallTime) -> String {
     format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0))
+}
+
+/// Variables as the flags that set them, with secrets masked.
+fn describe(variables: &Environment) -> String {
+    if variables.is_empty() {
+        return "no --env".to_owned();
+    }
+    let flag = |(name, value)| format!("--env {}", Mask::default().apply(&format!("{name}={value}"), &[]));
+    Vec::from_iter(variables.iter().map(flag)).join(" ")
 }
 
 impl Target<'_> {
@@ -87,9 +98,39 @@ impl Target<'_> {
         Ok(true)
     }
 
+    /// Prints the variables with which `times` are repeated, if there are any. `given` are those of `--env`.
+    fn show_variables(&self, plan: &Plan, times: &[WallTime], given: &Environment) {
+        let backfills = plan.started_backfills();
+        let mut groups: BTreeMap<Environment, Vec<WallTime>> = BTreeMap::new();
+        for &at in times {
+            let mut variables = backfills.variables(at);
+            variables.extend(given.clone());
+            groups.entry(variables).or_default().push(at);
+        }
+        if groups.keys().any(|variables| !variables.is_empty()) {
+            for (variables, times) in &groups {
+                self.announce(&format!("repeats {}, with {}", self.describe_times(times, "run"), describe(variables)));
+            }
+        }
+        // The annotation of a backfill that was stopped is gone, and its variables with it.
+        let cronjob = plan.cronjob();
+        let Some(&oldest) = times.iter().find(|at| !backfills.includes(**at)) else { return };
+        for progress in &cronjob.history.get().scheduling.requests {
+            let is_stopped = !progress.done && cronjob.policy().requests.iter().all(|it| it.id != progress.id);
+            if is_stopped && progress.through >= Some(oldest) {
+                self.warn(&format!(
+                    "the backfill run.{} was stopped, so its --env is no longer known. Its times run without it, unless \
+                     you pass it again",
+                    progress.id
+                ));
+            }
+        }
+    }
+
     /// Warns of times in `range` that no command can name one by one. `advice` says what to do about them.
     fn warn_of_unlisted(&self, set: &Outstanding, range: &RangeInclusive<WallTime>, advice: &str) {
         if let Some(rest) = set.remainder().filter(|rest| rest.first <= *range.end() && *range.start() <= rest.last) {
+            let rest = rest.describe(|at| self.time(at));
             self.warn(&format!("some outstanding times are not listed: {rest}. {advice}"));
         }
     }
@@ -136,6 +177,7 @@ pub(crate) async fn backfill_failed(
     if let Some(warning) = target.snapshot.warning_of_done_work(target.as_of, first..=last) {
         target.warn(&warning);
     }
+    target.show_variables(&plan, &times, &parameters.env);
     // The same command may be running a second time.
     let (snapshot, as_of) = (target.snapshot.clone(), target.as_of);
     let is_needed = |live: &CronJobRecord| {
@@ -198,7 +240,7 @@ pub(crate) async fn dismiss(target: &mut Target<'_>, range: RangeInclusive<WallT
         await_dismissal(target, &times).await?;
     }
     let listed = target.describe_times(&times, "outstanding time");
-    target.announce(&match unlisted {
+    target.announce(&match unlisted.map(|rest| rest.describe(|at| target.time(at))) {
         None => format!("dismissed: {listed}"),
         Some(rest) if times.is_empty() => format!("dismissed: {rest}"),
         Some(rest) => format!("dismissed: {listed}, and {rest}"),
@@ -221,6 +263,7 @@ async fn await_dismissal(target: &mut Target<'_>, times: &[WallTime]) -> anyhow:
          with history"
     );
     let set = target.snapshot.plan(target.as_of).outstanding();
-    ensure!(times.iter().all(|at| !set.contains(*at)), "not all were dismissed, or one has failed again. {set}");
+    let rest = text::outstanding(&set, target.snapshot.zone(target.as_of));
+    ensure!(times.iter().all(|at| !set.contains(*at)), "not all were dismissed, or one has failed again. {rest}");
     Ok(())
 }

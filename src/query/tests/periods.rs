@@ -182,7 +182,7 @@ fn a_time_of_which_only_a_failed_backfill_is_listed_is_still_made_up_for() {
     assert!(runs.iter().any(Run::was_deleted_unfinished));
     let lines = advice(&case, "08:30");
     assert_eq!(backfills(&lines), [BACKFILL_FAILED]);
-    assert_eq!(count(&lines, "--env"), 1, "{lines:#?}");
+    assert_eq!(count(&lines, "--env"), 0, "{lines:#?}");
     assert_eq!(outstanding(&case, "08:30"), ["02:00", "03:00"]);
 }
 

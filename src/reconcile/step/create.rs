@@ -19,10 +19,10 @@ use super::requested::{on_requested_lookup, record_requested};
 use super::status::StatusDraft;
 use super::upkeep::report_deletion;
 use crate::model::{
-    ApiFailure, EventType, Job, JobResult, KeepOutput, NewJob, ObjectReference, Policy, Reason, RunResult, SkipCause,
-    WallTime,
+    ApiFailure, Environment, EventType, Job, JobResult, KeepOutput, NewJob, ObjectReference, Policy, Reason, RunResult,
+    SkipCause, WallTime,
 };
-use crate::plan::{RunId, load_zone};
+use crate::plan::{RequestKind, RunId, load_zone};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::{Protection, ReconcileRequest, ReconcileResponse};
@@ -206,7 +206,12 @@ fn new_job(inputs: &Inputs<'_>, run: &RunId) -> NewJob {
         ..NewJob::plain(inputs.base.cronjob.clone(), at, zone.map_or(0, |zone| zone.offset_s(at)))
     };
     let Some(request) = request else { return job };
-    let (name, env) = (run.job_name(&inputs.base).into(), request.env.clone());
+    let mut env = match request.kind {
+        RequestKind::Failed => inputs.plan.started_backfills().variables(at),
+        RequestKind::Run | RequestKind::Dismiss => Environment::new(),
+    };
+    env.extend(request.env.clone());
+    let name = run.job_name(&inputs.base).into();
     NewJob { name, request: Some(request.id.clone()), exposes_time: true, env, ..job }
 }
 

@@ -105,6 +105,8 @@ pub(super) struct Success {
     pub(super) time: WallTime,
     pub(super) start: WallTime,
     pub(super) end: WallTime,
+    /// As in `NAME=value`, without the scheduled time.
+    pub(super) variables: Vec<String>,
 }
 
 fn time_in(value: &Value) -> WallTime {
@@ -375,7 +377,11 @@ impl Cluster {
         *self.successes.entry(work).or_default() += 1;
         if let Some(time) = scheduled_time(&job) {
             let cronjob = job["metadata"]["ownerReferences"][0]["name"].as_str().unwrap().to_owned();
-            self.succeeded_jobs.push(Success { cronjob, time, start: time_in(&start), end: now });
+            let variables = container(&job)["env"].as_array().unwrap().iter();
+            let variables =
+                variables.map(|it| [&it["name"], &it["value"]].map(|part| part.as_str().unwrap()).join("="));
+            let variables = variables.filter(|variable| !variable.starts_with("CRONJOB_")).collect();
+            self.succeeded_jobs.push(Success { cronjob, time, start: time_in(&start), end: now, variables });
         }
         let complete = json!({"type": "Complete", "status": "True", "lastTransitionTime": now});
         let status = json!({"startTime": start, "completionTime": now, "succeeded": 1, "conditions": [complete]});

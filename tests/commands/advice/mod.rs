@@ -11,6 +11,7 @@ mod outstanding;
 mod periods;
 mod rows;
 mod user;
+mod variables;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -1,0 +1,89 @@
+//! `backfill --failed` repeats each time with the variables that it failed with.
+
+use super::outstanding::{days, with_daily_cronjob};
+use super::user::User;
+use crate::dashboard::served::assert_shows;
+
+/// Backfills a day in January with these further `flags`. Its run fails.
+async fn fail(user: &mut User, day: u32, flags: &str) {
+    user.cluster.set_bad_times("task", &days([day])).await;
+    user.expect(1, &format!("backfill task --from 2026-01-{day:02} --to 2026-01-{day:02} --wait {flags}")).await;
+    user.cluster.pass_until_idle().await;
+    user.cluster.set_bad_times("task", &[]).await;
+}
+
+/// The variables of each success, in the order of the scheduled times.
+async fn variables(user: &mut User) -> Vec<String> {
+    user.cluster.pass_until_idle().await;
+    user.cluster.successes_of("task").iter().map(|success| success.variables.join(" ")).collect()
+}
+
+fn requests(user: &User) -> usize {
+    let annotations = user.cluster.annotations();
+    annotations.as_object().unwrap().keys().filter(|key| key.contains("/run.")).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_time_keeps_its_own_variables_and_they_are_shown_first() {
+    let mut user = with_daily_cronjob().await;
+    fail(&mut user, 3, "--env TARGET=scratch").await;
+    fail(&mut user, 4, "").await;
+    fail(&mut user, 5, "--env TARGET=staging --env DB_PASSWORD=hunter2hunter2").await;
+    // The later backfill of a time counts, even if it has no variables.
+    fail(&mut user, 6, "--env TARGET=scratch").await;
+    fail(&mut user, 6, "").await;
+
+    let output = user.expect(0, "backfill task --failed").await;
+    let (shown, _) = output.split_once("backfill requested").unwrap();
+    assert_shows(
+        shown,
+        &[
+            "1 run, Sat 2026-01-03 02:00 UTC, with --env TARGET=scratch",
+            "2 runs, Sun 2026-01-04 02:00 UTC to Tue 2026-01-06 02:00 UTC, with no --env",
+            "with --env DB_PASSWORD=*** --env TARGET=staging",
+        ],
+    );
+    assert_eq!(variables(&mut user).await, ["TARGET=scratch", "", "DB_PASSWORD=hunter2hunter2 TARGET=staging", ""]);
+
+    user.expect(0, "backfill task --from 2026-01-09 --to 2026-01-09 --wait").await;
+    assert!(requests(&user) <= 1, "{}", user.cluster.annotations());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_variable_of_the_repetition_overrides_that_of_the_backfill_from_then_on() {
+    let mut user = with_daily_cronjob().await;
+    fail(&mut user, 3, "--env TARGET=scratch --env SIZE=1").await;
+    user.cluster.set_bad_times("task", &days([3])).await;
+    user.expect(1, "backfill task --failed --wait --env SIZE=2").await;
+    user.cluster.pass_until_idle().await;
+    user.cluster.set_bad_times("task", &[]).await;
+
+    user.expect(0, "backfill task --failed").await;
+    assert_eq!(variables(&mut user).await, ["SIZE=2 TARGET=scratch"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_requests_that_are_kept_leave_room_for_their_repetition() {
+    let mut user = with_daily_cronjob().await;
+    for day in 1..=9 {
+        fail(&mut user, day, &format!("--env DAY={day}")).await;
+    }
+    let output = user.expect(1, "backfill task --from 2026-01-10 --to 2026-01-10 --env DAY=10").await;
+    assert_shows(&output, &["reserved for a request without --env", "backfill --failed"]);
+
+    user.expect(0, "backfill task --failed").await;
+    assert_eq!(variables(&mut user).await, Vec::from_iter((1..=9).map(|day| format!("DAY={day}"))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_variables_of_a_stopped_backfill_are_reported_as_unknown() {
+    let mut user = with_daily_cronjob().await;
+    user.cluster.set_bad_times("task", &days([3])).await;
+    let output = user.expect(0, "backfill task --from 2026-01-03 --to 2026-01-20 --env TARGET=scratch").await;
+    user.cluster.pass(20).await;
+    let key = output.split_whitespace().find(|word| word.contains("/run.")).unwrap().trim_end_matches('-');
+    user.cluster.patch(serde_json::json!({"metadata": {"annotations": {key: null}}})).await;
+    user.cluster.pass_until_idle().await;
+
+    assert_shows(&user.expect(0, "backfill task --failed --dry-run").await, &["its --env is no longer known"]);
+}
