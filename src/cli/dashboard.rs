@@ -11,8 +11,7 @@ use crate::clock::Clock;
 use crate::dashboard::{Connections, Dashboard, DashboardOptions};
 use crate::schedule::Zone;
 
-/// The ports to try in order. A fixed first choice keeps bookmarks and open tabs working after a restart; 0 picks a
-/// free port.
+/// The ports to try in order. A fixed first choice keeps a tunnel working after a restart; 0 picks a free port.
 const DEFAULT_PORTS: [u16; 2] = [2766, 0];
 
 #[derive(Debug, Args)]
@@ -52,9 +51,9 @@ pub(super) async fn execute(args: DashboardArgs) -> anyhow::Result<()> {
     let dashboard = Dashboard::bind(options, ports).await?.on_connections(Connections { requests, watches });
     let stop = stop_on_signals()?;
     // A closed pipe, as after `| head -1`, does not stop the server.
-    let _unread = terminal::line(dashboard.url())
-        .and_then(|()| terminal::line(format_args!("With logs: {}", dashboard.url_with_token())))
-        .and_then(|()| terminal::line("Open one of these addresses in a browser. Ctrl-C stops the dashboard."));
+    let _unread = terminal::line(dashboard.url()).and_then(|()| {
+        terminal::line("Open this address in a browser, and keep it secret. Ctrl-C stops the dashboard.")
+    });
     dashboard.serve(stop).await;
     Ok(())
 }

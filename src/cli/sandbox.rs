@@ -167,7 +167,6 @@ pub(super) async fn execute(args: SandboxArgs) -> anyhow::Result<()> {
     if !args.server_only {
         let dashboard = bind_dashboard(&cluster, &kubeconfig.path, &args.controller, clock.clone(), seed).await?;
         print_line(format_args!("Dashboard at {}", dashboard.url()));
-        print_line(format_args!("With logs: {}", dashboard.url_with_token()));
         tasks.spawn(dashboard.serve(stop.clone()));
     }
     if args.files.is_empty() && !objects.is_empty() {

@@ -12,6 +12,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::DashboardOptions;
 use super::contact::{Contact, Watches};
 use super::feed::{Feed, FeedState};
+use super::losses::ProbePath;
 use super::tasks::Tasks;
 use crate::api::{decode_calendar, wire};
 use crate::client::{Leader, find_leader};
@@ -56,6 +57,10 @@ struct Partition {
 /// A partition, with the state of its watches, the leader and the time as they were when one HTTP request began.
 pub(super) struct PartitionView<'a> {
     partition: &'a Partition,
+    /// The partition of the other API in the same namespaces, if that is watched.
+    sibling: Option<&'a Partition>,
+    /// Whether the user has chosen one API.
+    is_api_chosen: bool,
     pub(super) cronjobs: FeedState,
     pub(super) jobs: FeedState,
     pub(super) calendars: FeedState,
@@ -99,11 +104,11 @@ impl Cache {
     }
 
     /// Records that the API server has just responded to a probe.
-    pub(super) fn on_contact(&self, ends_gap: bool) -> Watches {
+    pub(super) fn on_contact(&self, path: ProbePath) -> Watches {
         for partition in &self.partitions {
-            partition.cronjobs.on_contact(ends_gap);
-            partition.jobs.on_contact(ends_gap);
-            partition.calendars.on_contact(ends_gap);
+            partition.cronjobs.on_contact(path);
+            partition.jobs.on_contact(path);
+            partition.calendars.on_contact(path);
         }
         let mut phases = Vec::new();
         for Partition { cronjobs, .. } in &self.partitions {
@@ -165,7 +170,18 @@ impl Cache {
             let (cronjobs, jobs) = (partition.cronjobs.state(), partition.jobs.state());
             let calendars = partition.calendars.state();
             let present = AsOf { now: self.contact.now(), local: options.local };
-            PartitionView { partition, cronjobs, jobs, calendars, leader: self.leader().clone(), present }
+            let is_sibling = |it: &&Partition| it.namespace == partition.namespace && it.flavor != partition.flavor;
+            let (sibling, is_api_chosen) = (self.partitions.iter().find(is_sibling), options.scope.api.is_some());
+            PartitionView {
+                partition,
+                sibling,
+                is_api_chosen,
+                cronjobs,
+                jobs,
+                calendars,
+                leader: self.leader().clone(),
+                present,
+            }
         };
         self.partitions.iter().map(view).collect()
     }
@@ -244,7 +260,11 @@ impl PartitionView<'_> {
     }
 
     /// Combines `cronjob` with its Jobs and its calendar. Returns `None` while CronJobs cannot be read.
-    fn snapshot(&self, cronjob: Arc<CronJobRecord>) -> Option<CronJobSnapshot> {
+    fn snapshot(&self, mut cronjob: Arc<CronJobRecord>) -> Option<CronJobSnapshot> {
+        if self.is_api_chosen || self.sibling.is_some_and(|sibling| sibling.cronjobs.store.get(&cronjob.key).is_some())
+        {
+            Arc::make_mut(&mut cronjob).may_have_namesake = true;
+        }
         let Partition { jobs, calendars, .. } = self.partition;
         let calendar = |key| calendars.store.get(&key).unwrap_or_else(|| Arc::new(Calendar::missing(key)));
         let mut children = jobs.store.children(&cronjob.uid);

@@ -1,9 +1,10 @@
 //! [`Contact`]: what the dashboard's probe of `/version` shows about the API server: whether it responds, and its time.
 //!
-//! The watches cannot show whether it responds, because after a loss of the network they look open for much longer.
+//! The watches cannot show whether it responds, because after a loss of the network they look open for much longer. So
+//! the probe shares their connection, and a response confirms only the watches on the connection that it came over.
 //!
-//! A *gap* is a time of more than [`STALE_AFTER`] without any response. The connections from before it may be dead even
-//! if the probe's is not, so the watches are reopened on a new one when it ends.
+//! Over HTTP/1.1 each watch has a connection of its own. The probe's then stands for them all: if it loses a request,
+//! the watches are reopened.
 
 use std::time::Duration;
 
@@ -14,9 +15,10 @@ use http::Request;
 use http::header::{CONTENT_TYPE, DATE};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
+use super::losses::{Losses, ProbePath};
 use crate::client::Client;
 use crate::clock::Clock;
-use crate::cluster::Connection;
+use crate::cluster::{Connection, Socket};
 use crate::latest::Latest;
 use crate::model::WallTime;
 
@@ -67,13 +69,14 @@ pub(super) enum Watches {
     Up,
 }
 
-/// How a probe is sent.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Route {
-    /// Like any other single request.
-    Usual,
-    /// An additional probe during a gap. It shows that the server is back while the usual connection is still dead.
-    NewConnection,
+/// A probe that has ended.
+struct Probe {
+    /// See [`Losses::next_number`].
+    number: u64,
+    /// Whether it was sent on a new connection of the other client. That shows whether the server is back while the
+    /// watches' connection stays silent, and confirms nothing.
+    is_spare: bool,
+    reply: Option<Reply>,
 }
 
 /// The response to a probe.
@@ -82,6 +85,7 @@ struct Reply {
     sent: WallTime,
     /// The `Date` header.
     date: Option<WallTime>,
+    socket: Option<Socket>,
 }
 
 impl Contact {
@@ -108,8 +112,8 @@ impl Contact {
         self.clock.lasting(age) > STALE_AFTER
     }
 
-    /// Whether the responses to the probe have a gap that has not ended yet.
-    fn is_in_gap(&self) -> bool {
+    /// Whether the probes have had no response for [`STALE_AFTER`].
+    fn is_silent(&self) -> bool {
         self.is_stale(self.state.get().last_response)
     }
 
@@ -120,7 +124,7 @@ impl Contact {
         read: impl Future<Output = T>,
         has_failed: impl FnOnce(&T) -> bool,
     ) -> Option<T> {
-        if self.is_in_gap() {
+        if self.is_silent() {
             return None;
         }
         let signs_before = self.state.get().outage_signs;
@@ -133,60 +137,73 @@ impl Contact {
         (after.outage_signs == signs_before).then_some(result)
     }
 
-    /// Keeps probing, and tells `on_response` of each response and whether it ends a gap. A probe does not wait for
-    /// the one before it, so a server that is only slow still responds once in each interval.
+    /// Keeps probing, and tells `on_response` of each response. A probe does not wait for the one before it, so a
+    /// server that is only slow still responds once in each interval.
     pub(super) async fn probe(
         &self,
         client: &Client,
         connections: &Connections,
-        on_response: impl Fn(bool) -> Watches,
+        on_response: impl Fn(ProbePath) -> Watches,
     ) {
         let mut ticks = interval(PROBE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut in_flight = FuturesUnordered::new();
+        let (mut in_flight, mut losses) = (FuturesUnordered::new(), Losses::default());
         loop {
             tokio::select! {
                 biased;
-                Some((route, reply)) = in_flight.next() => {
-                    let is_outage = match reply {
-                        Some(reply) => {
-                            let ends_gap = self.on_reply(&reply);
-                            if ends_gap {
-                                self.replace_connections(connections, route);
-                            }
-                            on_response(ends_gap) == Watches::Down || ends_gap
-                        }
-                        None => true,
-                    };
-                    self.state.update(|state| {
-                        state.probes += 1;
-                        state.outage_signs += u64::from(is_outage);
-                    });
-                }
-                _ = ticks.tick() => {
-                    if self.is_in_gap() && !in_flight.is_empty() {
+                Some(Probe { number, is_spare, reply }) = in_flight.next() => {
+                    if losses.is_outdated(number) {
+                        continue;
+                    }
+                    if !is_spare {
+                        let path = losses.on_probe(number, reply.as_ref().map(|reply| reply.socket));
+                        self.on_probe(reply.zip(path), connections, &on_response);
+                    } else if reply.is_some() && self.is_silent() {
                         // This interrupts no watch. It only makes their client open a connection for its next request.
                         connections.watches.reconnect(self.clock.mono());
-                        in_flight.push(self.send_probe(client, Route::NewConnection));
+                        losses.on_replaced();
+                        in_flight.push(self.send_probe(client, losses.next_number(), false));
                     }
-                    in_flight.push(self.send_probe(client, Route::Usual));
+                }
+                _ = ticks.tick() => {
+                    if self.is_silent() && !in_flight.is_empty() {
+                        connections.requests.reconnect(self.clock.mono());
+                        in_flight.push(self.send_probe(client, losses.current_number(), true));
+                    }
+                    in_flight.push(self.send_probe(client, losses.next_number(), false));
                 }
             }
         }
     }
 
-    /// Gives up the connections that may be dead, after a probe on `route` has ended a gap.
-    fn replace_connections(&self, connections: &Connections, route: Route) {
-        connections.watches.reconnect(self.clock.mono());
-        // The usual connection stays if it was only slow, because the handshake of another would cause the next gap.
-        if route == Route::NewConnection {
-            connections.requests.reconnect(self.clock.mono());
+    /// Takes in the result of a probe on the watches' connection.
+    fn on_probe(
+        &self,
+        response: Option<(Reply, ProbePath)>,
+        connections: &Connections,
+        on_response: impl Fn(ProbePath) -> Watches,
+    ) {
+        let mut is_outage = true;
+        if let Some((reply, path)) = response {
+            let was_silent = self.is_silent();
+            self.measure_skew(&reply);
+            let now = self.moment();
+            self.state.update(|state| state.last_response = now);
+            if path.follows_loss {
+                // The other connections have probably been lost too.
+                connections.requests.reconnect(self.clock.mono());
+            }
+            is_outage = on_response(path) == Watches::Down || was_silent || path.follows_loss;
         }
+        self.state.update(|state| {
+            state.probes += 1;
+            state.outage_signs += u64::from(is_outage);
+        });
     }
 
-    async fn send_probe(&self, client: &Client, route: Route) -> (Route, Option<Reply>) {
-        let client = if route == Route::Usual { &client.kube } else { &client.streams };
-        (route, timeout(PROBE_TIMEOUT, self.get_version(client)).await.ok().flatten())
+    async fn send_probe(&self, client: &Client, number: u64, is_spare: bool) -> Probe {
+        let client = if is_spare { &client.kube } else { &client.streams };
+        Probe { number, is_spare, reply: timeout(PROBE_TIMEOUT, self.get_version(client)).await.ok().flatten() }
     }
 
     /// A 4xx status counts as a response. A success that is not JSON comes from a proxy, such as a captive portal.
@@ -199,17 +216,9 @@ impl Contact {
         let header = |name| head.headers.get(name)?.to_str().ok();
         let is_json = header(CONTENT_TYPE).is_none_or(|kind| kind.contains("json"));
         let date = header(DATE).and_then(|date| DateTime::parse_from_rfc2822(date).ok());
+        let socket = head.extensions.get().copied();
         let is_response = head.status.is_client_error() || head.status.is_success() && is_json;
-        is_response.then(|| Reply { sent, date: date.map(|date| date.to_utc()) })
-    }
-
-    /// Returns whether `reply` ends a gap.
-    fn on_reply(&self, reply: &Reply) -> bool {
-        let ends_gap = self.is_in_gap();
-        self.measure_skew(reply);
-        let now = self.moment();
-        self.state.update(|state| state.last_response = now);
-        ends_gap
+        is_response.then(|| Reply { sent, date: date.map(|date| date.to_utc()), socket })
     }
 
     /// The server wrote its `Date` at some time while the probe was in flight, and rounded it down to a second. The
@@ -230,7 +239,7 @@ mod tests {
         let contact = Contact::new(Clock::starting_at(WallTime::UNIX_EPOCH), TimeDelta::zero());
         let at = |seconds| WallTime::UNIX_EPOCH + TimeDelta::seconds(seconds);
         let now_after = |sent, date| {
-            contact.measure_skew(&Reply { sent: at(sent), date: Some(at(date)) });
+            contact.measure_skew(&Reply { sent: at(sent), date: Some(at(date)), socket: None });
             contact.now().timestamp()
         };
         assert_eq!([now_after(-20, -20), now_after(0, 3600), now_after(0, -60)], [0, 3600, -59]);

@@ -18,7 +18,6 @@ use super::frame::Frame;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::job::JobPanel;
 use super::trend::{Durations, Figure, caption, figures, series};
-use crate::client::Invocation;
 use crate::model::{ObjectKey, WallTime};
 use crate::query::{CronJobSnapshot, CronJobSummary, Explanation, Run, RunBy, text};
 
@@ -39,10 +38,6 @@ struct Detail<'a> {
     path: String,
     /// The filter of the overview that the user came from.
     filter: Filter,
-    /// Formats the commands that the page suggests.
-    invocation: &'a Invocation,
-    /// Whether the request has the token, without which container logs and output are hidden.
-    has_token: bool,
     /// The statistics at the top of the page.
     figures: [Figure; 4],
     coordination: Coordination,
@@ -74,7 +69,6 @@ pub(super) async fn page(
     key: &ObjectKey,
     selection: RunSelection,
     filter: Filter,
-    has_token: bool,
 ) -> Response {
     let mut views = app.cache.views(&app.options);
     let neighbours = namespace_snapshot(&views, Some(&key.namespace), &app.options);
@@ -135,8 +129,6 @@ pub(super) async fn page(
         frame,
         path: cronjob_path(group, &explanation.cron_job),
         filter,
-        invocation,
-        has_token,
         figures,
         days: past.and_then(|past| DayChart::new(past, None)),
         coordination: Coordination::new(&snapshot, &neighbours, as_of),
@@ -178,7 +170,7 @@ impl Detail<'_> {
     /// The URL of the overview of this CronJob's namespace.
     fn namespace_link(&self) -> String {
         let namespace = self.summary.namespace.to_string();
-        Filter { namespace, zone: self.filter.zone, ..Filter::default() }.append_to("/")
+        Filter { namespace, ..self.filter.cleared() }.append_to("/")
     }
 
     /// The width of a run's bar, relative to the longest run.
@@ -198,19 +190,12 @@ impl Detail<'_> {
 
     /// The last container output of `run`, unless the Job's panel shows the same text for one of its Pods.
     fn own_output<'r>(&self, run: &'r Run) -> Option<&'r str> {
-        run.output().filter(|output| !self.has_token || self.job.as_ref().is_none_or(|job| !job.shows(output)))
+        run.output().filter(|output| self.job.as_ref().is_none_or(|job| !job.shows(output)))
     }
 
     /// Whether the explained run has no Job, so that the Job's panel shows the Job that blocks it.
     fn shows_blocker(&self) -> bool {
         self.explanation.run.as_ref().is_some_and(|run| run.job_name.is_none())
-    }
-
-    /// The command that prints the logs of `job`.
-    fn logs_command(&self, job: &str) -> String {
-        let CronJobSummary { namespace, name, api_version, .. } = self.summary;
-        let api = if *api_version == "batch/v1" { "" } else { " --api volcano" };
-        self.invocation.own(&format!("logs {name} -n {namespace}{api} --job {job}"))
     }
 
     /// Whether the page explains the newest run, and the CronJob's health message already contains `message`.

@@ -123,6 +123,11 @@ impl EvidenceCache {
         });
     }
 
+    /// Whether the log that explains `problem` has yet to be read.
+    pub(super) fn awaits_output(&self, problem: &Problem) -> bool {
+        self.outputs.counts(std::slice::from_ref(problem)).open > 0
+    }
+
     /// `fetch` returns the number of its lists.
     fn read_logs(&self, now: Instant, fetch: impl Future<Output = usize> + Send + 'static) {
         let lists = self.overview_lists.clone();

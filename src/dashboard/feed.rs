@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use super::DashboardOptions;
 use super::contact::{Contact, Moment};
+use super::losses::ProbePath;
 use super::tasks::Tasks;
 use crate::api::DecodeError;
 use crate::clock::Clock;
@@ -91,18 +92,18 @@ impl<T: Cached> Feed<T> {
         feed
     }
 
-    /// Records that the API server has just responded to a probe. If the watch is open, the absence of watch events
-    /// then means that the store is current. After a gap, that holds only once the watch has been reopened.
-    pub(super) fn on_contact(&self, ends_gap: bool) {
+    /// Records that the API server has just responded to a probe that took `path`. If the watch is open on the same
+    /// connection, the absence of watch events then means that the store is current.
+    pub(super) fn on_contact(&self, path: ProbePath) {
         let report = self.health.report();
-        if ends_gap {
-            // A list would have to begin again, and has its own timeouts.
-            if report.phase != Phase::Listing {
-                let now = self.clock.mono();
-                self.reopened.set(Some(now));
-                self.connection.reconnect(now);
-            }
-        } else if report.phase == Phase::Watching && self.reopened.get() < Some(report.last_progress) {
+        let is_open = report.phase == Phase::Watching && self.reopened.get() < Some(report.last_progress);
+        let is_on_other_socket = is_open && self.health.socket() != path.socket;
+        // A list would have to begin again, and has its own timeouts.
+        if is_on_other_socket || path.follows_loss && report.phase != Phase::Listing {
+            let now = self.clock.mono();
+            self.reopened.set(Some(now));
+            self.connection.reconnect(now);
+        } else if is_open {
             self.confirmed.set(self.contact.moment());
         }
     }

@@ -25,6 +25,8 @@ pub(super) struct Frame {
     pub(super) times: Times,
     pub(super) status: CacheStatus,
     pub(super) notices: Vec<Banner>,
+    /// What the path of each page and asset begins with.
+    pub(super) root: String,
     /// The URL of the link "All CronJobs".
     pub(super) home: String,
 }
@@ -75,7 +77,8 @@ impl Frame {
             times,
             status: CacheStatus::of(views),
             notices,
-            home: "/".to_owned(),
+            root: app.token.root(),
+            home: app.token.root() + "/",
         }
     }
 

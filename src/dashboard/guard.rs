@@ -1,11 +1,13 @@
 //! The middleware that protects every request to the dashboard. The server holds the user's cluster credentials, so
-//! other web sites that are open in the browser must not be able to reach it.
+//! neither other users of the machine nor other web sites that are open in the browser may be able to reach it.
 
-use axum::extract::Request;
+use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http::header::{ALLOW, HOST};
 use http::{Method, StatusCode};
+
+use super::token::Token;
 
 const HEADERS: [(&str, &str); 6] = [
     (
@@ -32,6 +34,16 @@ pub(super) async fn guard(request: Request, next: Next) -> Response {
         next.run(request).await
     };
     (HEADERS, response).into_response()
+}
+
+/// Removes the token from the path of a request, or rejects the request if it lacks the token.
+pub(super) async fn require_token(
+    State(token): State<Token>,
+    mut request: Request,
+) -> Result<Request, (StatusCode, &'static str)> {
+    let text = "Open the whole address that the command has printed. It is new at each start.\n";
+    *request.uri_mut() = token.strip_from(request.uri()).ok_or((StatusCode::NOT_FOUND, text))?;
+    Ok(request)
 }
 
 /// Whether the `Host` header names the loopback interface. This check defeats DNS rebinding. Any port is accepted,

@@ -22,7 +22,7 @@ const MAX_READ_BYTES: usize = 16 << 20;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns the end of the log `id` (`POD/CONTAINER/RESTART`) of the Job named `job`. The Job must belong to the CronJob
-/// and the Pod to the Job, so the token gives no access to the logs of other Pods.
+/// and the Pod to the Job, so the dashboard gives no access to the logs of other Pods.
 pub(super) async fn tail(
     app: &App,
     snapshot: &CronJobSnapshot,

@@ -22,6 +22,7 @@ mod guard;
 mod html;
 mod job;
 mod logs;
+mod losses;
 mod overview;
 mod routes;
 mod search;
@@ -96,13 +97,9 @@ impl Dashboard {
         Self { connections, ..self }
     }
 
+    /// The address of the overview. It gives access to all pages.
     pub(crate) fn url(&self) -> String {
-        format!("http://{}/", self.address)
-    }
-
-    /// The URL with the token that gives access to container logs and output.
-    pub(crate) fn url_with_token(&self) -> String {
-        format!("{}#token={}", self.url(), self.token.text)
+        format!("http://{}{}/", self.address, self.token.root())
     }
 
     /// Watches the cluster and serves pages until `stop`.
@@ -113,7 +110,7 @@ impl Dashboard {
         let connections = self.connections;
         tasks.spawn(async move {
             let App { cache, contact, options, .. } = &*app;
-            let probe = contact.probe(&options.client, &connections, |ends_gap| cache.on_contact(ends_gap));
+            let probe = contact.probe(&options.client, &connections, |path| cache.on_contact(path));
             futures::join!(probe, cache.poll_leader(options), cache.poll_links(options))
         });
         tasks.wait().await;

@@ -31,8 +31,6 @@ const PAGE_SIZE: usize = 50;
 struct Overview<'a> {
     frame: Frame,
     filter: Filter,
-    /// Whether the request has the token, without which the output of containers is hidden.
-    has_token: bool,
     /// The number of CronJobs before any filter is applied.
     total: usize,
     /// The number of CronJobs that match all filters but that for health. The headline shows it with `unhealthy`.
@@ -69,7 +67,7 @@ struct HealthCount {
     is_current: bool,
 }
 
-pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token: bool) -> Response {
+pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Response {
     let (views, local) = (app.cache.views(&app.options), app.options.local);
     let mut frame = Frame::new(app, &views, filter.zone.unwrap_or(local));
     if let Some(placeholder) = frame.placeholder() {
@@ -100,10 +98,10 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
         frame.notices.extend(age_notice(app.evidence.overview_interval()));
     }
     let patterns = app.cache.patterns().clone();
-    if has_token && let Some(text) = patterns.warning.filter(|_| all.iter().any(|row| row.summary.problem.is_some())) {
+    if let Some(text) = patterns.warning.filter(|_| all.iter().any(|row| row.summary.problem.is_some())) {
         frame.notices.push(Banner { title: "Masking:".to_owned(), text, error: None });
     }
-    if has_token && let Some(mask) = patterns.mask {
+    if let Some(mask) = patterns.mask {
         let problems = all.iter_mut().filter_map(|row| row.summary.problem.as_mut()).collect();
         app.evidence.add_outputs(app, mask, problems);
     }
@@ -112,10 +110,12 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
     // so that it keeps showing the other choices.
     let as_of = AsOf { now: frame.times.now, local };
     let mut rows: Vec<_> = {
-        let is_found = filter.matcher(has_token);
-        all.iter().filter(|row| is_found(&row.summary)).collect()
+        let summaries = all.iter().map(|row| (&row.snapshot.cronjob.uid, &row.summary));
+        let causes = app.recent_causes.update(summaries, |problem| app.evidence.awaits_output(problem));
+        let is_found = filter.matcher();
+        all.iter().zip(causes).filter(|(row, cause)| is_found(&row.summary, cause)).map(|(row, _)| row).collect()
     };
-    let has_health = |row: &Row| filter.health.is_none_or(|health| health.matches(row.summary.health));
+    let has_health = |row: &Row| filter.health.is_none_or(|health| health.matches(&row.summary));
     let charted: Vec<_> = rows.iter().filter(|row| has_health(row)).map(|row| row.snapshot.clone()).collect();
     let chart = Chart::new(&starts_per_minute(&charted, as_of, MINUTES), frame.times);
     rows.retain(|row| filter.minute.is_none_or(|minute| starts_in(&row.snapshot, minute, as_of)));
@@ -123,8 +123,7 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
     let (found, unhealthy) = (rows.len(), rows.iter().filter(|row| row.summary.health.is_unhealthy()).count());
     rows.retain(|row| has_health(row));
     rows.sort_by(|a, b| filter.sort.compare(&a.summary, &b.summary));
-    // A group shows that outputs are equal, so it needs the token too.
-    let mut listed = group_by_cause(rows.clone(), |row| row.summary.problem.as_ref().filter(|_| has_token));
+    let mut listed = group_by_cause(rows.clone(), |row| row.summary.problem.as_ref());
     if filter.sort.column != Column::Health {
         listed.sort_by(|(a, _), (b, _)| filter.sort.compare(&a.summary, &b.summary));
     }
@@ -156,7 +155,6 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence, has_token
             .collect(),
         frame,
         filter,
-        has_token,
     };
     respond(StatusCode::OK, &page)
 }
@@ -193,7 +191,7 @@ fn counts(rows: &[&Row], filter: &Filter) -> Vec<HealthCount> {
     let count = |health: Option<HealthFilter>| HealthCount {
         label: health.map_or_else(|| "All".to_owned(), HealthFilter::label),
         tone: if let Some(HealthFilter::Is(health)) = health { Some(health.tone()) } else { None },
-        count: rows.iter().filter(|row| health.is_none_or(|health| health.matches(row.summary.health))).count(),
+        count: rows.iter().filter(|row| health.is_none_or(|health| health.matches(&row.summary))).count(),
         link: filter.link(|next| next.health = health),
         is_current: filter.health == health,
     };
@@ -232,7 +230,7 @@ impl Overview<'_> {
     }
 
     fn clear_link(&self) -> String {
-        self.filter.link(|next| *next = Filter { zone: next.zone, sort: next.sort, ..Filter::default() })
+        self.filter.link(|next| *next = Filter { sort: next.sort, ..next.cleared() })
     }
 
     fn page_link(&self, offset: isize) -> Option<String> {

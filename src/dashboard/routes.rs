@@ -1,5 +1,5 @@
 //! The dashboard's HTTP routes and their handlers: the overview, the page of one CronJob, container logs, `/readyz` and
-//! the static assets.
+//! the static assets. All but `/readyz` are below the token.
 
 use std::sync::Arc;
 
@@ -7,32 +7,35 @@ use axum::extract::{Path, RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get};
 use axum::{Router, middleware};
-use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
-use http::{HeaderMap, StatusCode};
+use http::StatusCode;
+use http::header::CONTENT_TYPE;
+use tower::Layer;
 
 use super::app::App;
 use super::detail::RunSelection;
 use super::filter::{Filter, parameters, parse_time};
 use super::frame::{CacheStatus, Frame};
-use super::guard::guard;
+use super::guard::{guard, require_token};
 use super::{detail, feed, logs, overview};
 use crate::model::ObjectKey;
 
 const STYLE: &str = concat!(include_str!("assets/style.css"), include_str!("assets/coordination.css"));
 
 pub(super) fn router(app: Arc<App>) -> Router {
-    Router::new()
+    let pages = Router::new()
         .route("/", get(list))
         .route("/cronjobs/{group}/{namespace}/{name}", get(cronjob))
         .route("/cronjobs/{group}/{namespace}/{name}/logs", get(log))
-        .route("/readyz", get(ready))
         .route("/assets/style.css", asset("text/css; charset=utf-8", STYLE))
         .route("/assets/live.js", asset("text/javascript; charset=utf-8", include_str!("assets/live.js")))
         .route("/assets/logs.js", asset("text/javascript; charset=utf-8", include_str!("assets/logs.js")))
-        .route("/assets/token.js", asset("text/javascript; charset=utf-8", include_str!("assets/token.js")))
         .route("/assets/patch.js", asset("text/javascript; charset=utf-8", include_str!("assets/patch.js")))
         .route("/assets/icon.svg", asset("image/svg+xml", include_str!("assets/icon.svg")))
         .fallback(not_found)
+        .with_state(app.clone());
+    Router::new()
+        .route("/readyz", get(ready))
+        .fallback_service(middleware::map_request_with_state(app.token.clone(), require_token).layer(pages))
         .layer(middleware::from_fn(guard))
         .with_state(app)
 }
@@ -42,17 +45,16 @@ fn asset(content_type: &'static str, body: &'static str) -> MethodRouter<Arc<App
 }
 
 /// Serves the overview.
-async fn list(State(app): State<Arc<App>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+async fn list(State(app): State<Arc<App>>, RawQuery(query): RawQuery) -> Response {
     let filter = match Filter::parse(query.as_deref()) {
-        Ok(filter) => filter,
+        Ok(filter) => Filter { root: app.token.root(), ..filter },
         Err(error) => return bad_request(&app, &error),
     };
     let is_loading = CacheStatus::of(&app.cache.views(&app.options)).is_loading();
     let evidence = if is_loading { None } else { app.evidence.of_all(app.clone()).latest().await };
-    let has_token = app.token.is_in(&headers);
     // Computing the health of thousands of CronJobs takes long enough to delay the watches, so it runs on another
     // thread.
-    tokio::task::spawn_blocking(move || overview::page(&app, filter, &evidence.unwrap_or_default(), has_token))
+    tokio::task::spawn_blocking(move || overview::page(&app, filter, &evidence.unwrap_or_default()))
         .await
         .unwrap_or_else(|_panic| StatusCode::INTERNAL_SERVER_ERROR.into_response())
 }
@@ -66,7 +68,6 @@ async fn cronjob(
     State(app): State<Arc<App>>,
     Path((group, namespace, name)): Path<(String, String, String)>,
     RawQuery(query): RawQuery,
-    headers: HeaderMap,
 ) -> Response {
     let [at, job] = ["at", "job"].map(|name| parameter(query.as_deref(), name));
     let at = match at.map(|value| parse_time("at", &value)).transpose() {
@@ -74,22 +75,17 @@ async fn cronjob(
         Err(error) => return bad_request(&app, &error),
     };
     // The filter serves only the links, so an invalid one does not keep the page from being shown.
-    let filter = Filter::parse(query.as_deref()).unwrap_or_default();
+    let filter = Filter { root: app.token.root(), ..Filter::parse(query.as_deref()).unwrap_or_default() };
     let key = ObjectKey::new(namespace, name);
-    detail::page(&app, &group, &key, RunSelection { at, job }, filter, app.token.is_in(&headers)).await
+    detail::page(&app, &group, &key, RunSelection { at, job }, filter).await
 }
 
-/// Serves the end of a container's log. It requires the token.
+/// Serves the end of a container's log.
 async fn log(
     State(app): State<Arc<App>>,
     Path((group, namespace, name)): Path<(String, String, String)>,
     RawQuery(query): RawQuery,
-    headers: HeaderMap,
 ) -> Response {
-    if !app.token.is_in(&headers) {
-        let text = "Logs need the token that the command printed at its start, as Authorization: Bearer TOKEN.\n";
-        return (StatusCode::UNAUTHORIZED, [(WWW_AUTHENTICATE, "Bearer")], text).into_response();
-    }
     let [Some(job), Some(id)] = ["job", "log"].map(|name| parameter(query.as_deref(), name)) else {
         return (StatusCode::BAD_REQUEST, "Expected the parameters job=NAME and log=POD/CONTAINER/RESTART.\n")
             .into_response();

@@ -1,27 +1,76 @@
 //! The overview's search, which looks for words in the text of a row.
 
-use crate::query::CronJobSummary;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+
+use crate::model::Uid;
+use crate::query::{CronJobSummary, Problem};
+
+/// The text of each CronJob's cause when the overview was last shown.
+#[derive(Default)]
+pub(super) struct RecentCauses(Mutex<FxHashMap<Uid, Arc<str>>>);
+
+impl RecentCauses {
+    /// Returns the text in which to search for the cause of each of `cronjobs`.
+    ///
+    /// While the log of a new failure `is_unread`, the text includes that of the failure before. Otherwise a CronJob
+    /// would drop out of a search for its error line each time that it fails.
+    pub(super) fn update<'a>(
+        &self,
+        cronjobs: impl Iterator<Item = (&'a Uid, &'a CronJobSummary)>,
+        is_unread: impl Fn(&Problem) -> bool,
+    ) -> Vec<String> {
+        let mut recent = self.0.lock();
+        let mut earlier = std::mem::take(&mut *recent);
+        let mut texts = Vec::new();
+        for (uid, summary) in cronjobs {
+            let parts = [summary.cause.clone(), summary.message.clone(), summary.error_line()];
+            let mut text = Vec::from_iter(parts.into_iter().flatten()).join(" ");
+            if let Some(problem) = &summary.problem {
+                if let Some(before) = earlier.remove(uid).filter(|_| is_unread(problem)) {
+                    text = format!("{text} {before}");
+                    recent.insert(uid.clone(), before);
+                } else {
+                    recent.insert(uid.clone(), text.as_str().into());
+                }
+            }
+            texts.push(text);
+        }
+        texts
+    }
+}
 
 pub(super) struct Search {
     /// In lower case.
     words: Vec<String>,
-    /// Without the token, the results must not reveal what a container has printed.
-    has_token: bool,
 }
 
 impl Search {
-    pub(super) fn new(query: &str, has_token: bool) -> Self {
-        Self { words: query.split_whitespace().map(str::to_lowercase).collect(), has_token }
+    pub(super) fn new(query: &str) -> Self {
+        Self { words: query.split_whitespace().map(str::to_lowercase).collect() }
     }
 
-    pub(super) fn finds(&self, summary: &CronJobSummary) -> bool {
+    /// `cause` is the text from [`RecentCauses::update`].
+    pub(super) fn finds(&self, summary: &CronJobSummary, cause: &str) -> bool {
         if self.words.is_empty() {
             return true;
         }
-        let CronJobSummary { namespace, name, schedule, time_zone, message, cause, .. } = summary;
-        let (message, cause) = (message.as_deref().unwrap_or_default(), cause.as_deref().unwrap_or_default());
-        let error_line = if self.has_token { summary.error_line().unwrap_or_default() } else { String::new() };
-        let rest = format!("{namespace}/{name} {time_zone} {cause} {message} {error_line}");
+        let CronJobSummary { namespace, name, schedule, time_zone, health, api_version, .. } = summary;
+        let mut rest = format!("{namespace}/{name} {time_zone} {health} {cause}");
+        if api_version.contains("volcano") {
+            rest += " volcano";
+        }
+        if let Some(run) = &summary.last_run {
+            rest += &format!(" {} {}", run.outcome_text(), run.label().unwrap_or_default());
+        }
+        if let Some(word) = summary.problem.as_ref().and_then(|problem| problem.word.as_ref()) {
+            rest += &format!(" {word}");
+        }
+        if summary.outstanding.is_some() {
+            rest += " incomplete outstanding";
+        }
         self.finds_in(&schedule.to_lowercase(), &rest.to_lowercase())
     }
 
@@ -69,7 +118,7 @@ mod tests {
             ("137 503", "@daily", true),
         ] {
             let rest = "shop/backup got 503, exited with code 137";
-            assert_eq!(Search::new(query, false).finds_in(schedule, rest), is_found, "{query} in {schedule}");
+            assert_eq!(Search::new(query).finds_in(schedule, rest), is_found, "{query} in {schedule}");
         }
     }
 }

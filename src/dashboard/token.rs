@@ -1,33 +1,32 @@
-//! The random token that gives access to container logs in the dashboard. Other users of the machine can connect to the
-//! port, but cannot see the URL with the token that the command prints.
-//!
-//! The token is in the fragment of that URL, which browsers do not send. The page's script then sends it in the
-//! `Authorization` header. A cookie would be unsafe, because browsers send it to every other port of the host too.
+//! The random token in the path of every page. Other users of the machine can connect to the port, but cannot see the
+//! address that the command prints. A cookie would be unsafe, because browsers send it to every other port of the host
+//! too.
 
 use anyhow::anyhow;
-use aws_lc_rs::hmac;
+use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::rand::{SystemRandom, generate};
-use http::HeaderMap;
-use http::header::AUTHORIZATION;
+use http::Uri;
 
-pub(super) struct Token {
-    pub(super) text: String,
-    key: hmac::Key,
-    /// The HMAC of `text`. It exists only so that `hmac::verify` can compare tokens in constant time.
-    tag: hmac::Tag,
-}
+#[derive(Clone)]
+pub(super) struct Token(String);
 
 impl Token {
     pub(super) fn random() -> anyhow::Result<Self> {
         let bytes =
             generate::<[u8; 16]>(&SystemRandom::new()).map_err(|_| anyhow!("cannot get random bytes"))?.expose();
-        let (text, key) = (format!("{:032x}", u128::from_le_bytes(bytes)), hmac::Key::new(hmac::HMAC_SHA256, &bytes));
-        Ok(Self { tag: hmac::sign(&key, text.as_bytes()), key, text })
+        Ok(Self(format!("{:032x}", u128::from_le_bytes(bytes))))
     }
 
-    /// Whether `headers` has this token as its bearer token. The comparison takes constant time.
-    pub(super) fn is_in(&self, headers: &HeaderMap) -> bool {
-        let given = headers.get(AUTHORIZATION).and_then(|value| value.as_bytes().strip_prefix(b"Bearer "));
-        given.is_some_and(|given| hmac::verify(&self.key, given, self.tag.as_ref()).is_ok())
+    /// What every path begins with. It has no slash at its end.
+    pub(super) fn root(&self) -> String {
+        format!("/{}", self.0)
+    }
+
+    /// `uri` without its first segment, if that is this token. The comparison takes constant time.
+    pub(super) fn strip_from(&self, uri: &Uri) -> Option<Uri> {
+        let path = uri.path().strip_prefix('/')?;
+        let (given, rest) = path.split_once('/').unwrap_or((path, ""));
+        verify_slices_are_equal(given.as_bytes(), self.0.as_bytes()).ok()?;
+        format!("/{rest}?{}", uri.query().unwrap_or_default()).parse().ok()
     }
 }

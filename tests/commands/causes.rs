@@ -92,14 +92,13 @@ async fn like_takes_the_same_cause_and_names_what_it_cannot_compare() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_dashboard_reads_each_attempt_once_and_only_for_its_token() {
+async fn the_dashboard_reads_each_attempt_once_and_only_for_an_open_page() {
     let cluster = outage().await;
     let served = cluster.dashboard(&["-n", "shop"]).synced().await;
-    served.until("/", 200, "exited with code 1").await;
     assert_eq!(log_reads(&cluster), 0);
     let mut page = String::new();
     for _attempt in 0..900 {
-        page = served.get_as("/", &served.token, 200).await;
+        page = served.get_raw("/", 200).await;
         if page.matches("<samp").count() == 5 {
             break;
         }
@@ -108,7 +107,6 @@ async fn the_dashboard_reads_each_attempt_once_and_only_for_its_token() {
     assert_eq!(between(&page, "/</span><b>", "</b>"), ["a", "d", "b", "c", "private", "silent"]);
     assert_eq!(page.matches("group 1: 2 CronJobs").count(), 2, "{page}");
     assert_shows(&page, &["KeyError: ***"]);
-    assert!(!served.get("/", 200).await.contains("KeyError"));
     assert_eq!(log_reads(&cluster), 5);
 }
 

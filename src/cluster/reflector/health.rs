@@ -7,6 +7,8 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
+use crate::cluster::connection::Socket;
+
 /// A reflector that shows no activity for this long, not counting its backoff, is stuck. All its waits time out sooner,
 /// whatever the API server does; the longest is that for an idle watch.
 const STUCK_AFTER: Duration = Duration::from_secs(15 * 60);
@@ -50,6 +52,7 @@ pub struct ReflectorHealth {
     report: Arc<Mutex<ReflectorReport>>,
     forbidden: Arc<AtomicBool>,
     interruptions: Arc<Mutex<Interruptions>>,
+    socket: Arc<Mutex<Option<Socket>>>,
 }
 
 /// The periods in which every list and watch has failed.
@@ -78,7 +81,12 @@ impl ReflectorHealth {
             moves_by: now + STUCK_AFTER,
             trouble: None,
         };
-        Self { report: Arc::new(Mutex::new(report)), forbidden: Arc::default(), interruptions: Arc::default() }
+        Self {
+            report: Arc::new(Mutex::new(report)),
+            forbidden: Arc::default(),
+            interruptions: Arc::default(),
+            socket: Arc::default(),
+        }
     }
 
     /// The current state.
@@ -98,6 +106,15 @@ impl ReflectorHealth {
 
     fn interruptions(&self) -> MutexGuard<'_, Interruptions> {
         self.interruptions.lock()
+    }
+
+    /// The connection of the watch that was opened last. `None` over HTTP/1.1.
+    pub(crate) fn socket(&self) -> Option<Socket> {
+        *self.socket.lock()
+    }
+
+    pub(super) fn on_watch(&self, socket: Option<Socket>) {
+        *self.socket.lock() = socket;
     }
 
     pub(crate) fn on_response(&self, code: u16) {

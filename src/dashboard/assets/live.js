@@ -3,7 +3,6 @@
 
 import { isLogHeldBack, updateLog } from "./logs.js";
 import { patch } from "./patch.js";
-import { authorization, takeToken } from "./token.js";
 
 const INTERVAL_MS = 2000;
 const TYPING_MS = 150;
@@ -67,7 +66,6 @@ async function update() {
 async function load(signal) {
   try {
     const response = await fetch(location.href, {
-      headers: authorization(),
       signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
     });
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
@@ -152,9 +150,5 @@ document.addEventListener("visibilitychange", () => {
 });
 element("pause").addEventListener("click", onPause);
 element("pause").hidden = false;
-window.addEventListener("hashchange", () => {
-  if (takeToken()) schedule(0);
-});
-takeToken();
-// A navigation cannot send the Authorization header, so a page that shows a run is fetched again at once.
-schedule(document.getElementById("run") ? 0 : INTERVAL_MS);
+schedule(INTERVAL_MS);
+updateLog();

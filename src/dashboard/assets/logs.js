@@ -1,8 +1,6 @@
 // Loads the container log that is selected on a CronJob's page. The log of a container that has ended is loaded once,
 // and that of a running container with every update of the page.
 
-import { authorization } from "./token.js";
-
 /** The status of a response while the API server is down. The page has a notice for that. */
 const OUTAGE = 503;
 
@@ -36,7 +34,7 @@ export async function updateLog() {
   const hasEnded = option.dataset.running === "false";
   shown = current;
   try {
-    const response = await fetch(current.url, { headers: authorization(), signal });
+    const response = await fetch(current.url, { signal });
     const text = await response.text();
     const hasSelection = isSame && getSelection()?.isCollapsed === false && getSelection()?.containsNode(view, true);
     const keepsLog = response.status === OUTAGE && !view.classList.contains("muted");

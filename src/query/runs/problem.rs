@@ -18,7 +18,8 @@ pub(in crate::query) const ERROR_LINE_BYTES: usize = 160;
 pub(crate) struct Problem {
     pub(in crate::query) cronjob: Arc<CronJobRecord>,
     kind: NotificationKind,
-    word: Option<String>,
+    /// The name of the cause, such as `OOMKilled` or `Forbid`.
+    pub(crate) word: Option<String>,
     pub(crate) message: String,
     lapse: Option<LapseReport>,
     span: Option<JobSpan>,

@@ -42,7 +42,7 @@ async fn a_page_draws_the_upstreams_the_dependents_and_the_pool() {
     served.until("/", 200, ROOT_CAUSE).await;
     let page = served.get("/cronjobs/batch/shop/load", 200).await;
     let nodes = between(&between(&page, "id=\"chain\"", "</section>")[0], "<li class=\"node", "</li>");
-    assert_shows(&nodes[0], &["href=\"/cronjobs/batch/shop/backup\"", "Failing"]);
+    assert_shows(&nodes[0], &["/cronjobs/batch/shop/backup\"", "Failing"]);
     assert_shows(&nodes[1], &["aria-current", "<b>load</b>", "Blocked"]);
     assert_shows(&nodes[2], &[">publish</a>", "after load"]);
     assert_shows(&between(&page, "id=\"pool\"", "</section>")[0], &["Pool db", "1 of 1 slots held", ">vacuum-"]);

@@ -71,23 +71,19 @@ impl Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_has_the_output_behind_the_token_and_the_links_and_days_without() {
+async fn the_page_has_the_output_the_links_and_the_days() {
     let cluster = Cluster::start().await;
     cluster.add_invoices().await;
     let served = cluster.dashboard(&["-A"]).synced().await;
     let page = served.until(PAGE, 200, "id=\"links\"").await;
     let counts = [">20 succeeded<", ">2 failed<", ">3 missed<"];
-    assert_shows(
-        &page,
-        &[&cluster.link().replace('&', "&#38;"), "<b>80%</b> <small>20 of 25 in 30 days", "output-locked"],
-    );
+    assert_shows(&page, &[&cluster.link().replace('&', "&#38;"), "<b>80%</b> <small>20 of 25 in 30 days"]);
     assert_shows(&page, &counts);
-    assert!(!page.contains(ERROR));
-    assert_shows(&served.get_as(PAGE, &served.token, 200).await, &[ERROR, "connecting\n&#60;img"]);
+    assert_shows(&served.get_raw(PAGE, 200).await, &[ERROR, "connecting\n&#60;img"]);
     let overview = served.get("/?namespace=shop", 200).await;
     assert_shows(&overview, &counts);
     assert_shows(&overview, &["1 of 5 CronJobs have a run history"]);
-    assert!(!overview.contains(ERROR) && !served.get("/?namespace=ml", 200).await.contains("Past 30 days"));
+    assert!(!served.get("/?namespace=ml", 200).await.contains("Past 30 days"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -178,9 +174,8 @@ async fn the_unhealthy_list_and_the_overview_have_the_best_stored_line() {
     assert!(!cluster.run("list", 0).0.contains(ERROR));
 
     let served = cluster.dashboard(&["-A"]).synced().await;
-    let overview = served.get_as("/?namespace=shop", &served.token, 200).await;
+    let overview = served.get_raw("/?namespace=shop", 200).await;
     assert_shows(&overview, &[&format!("{ERROR} &#60;img")]);
-    assert!(!served.get("/?namespace=shop", 200).await.contains(ERROR));
 }
 
 #[tokio::test(flavor = "multi_thread")]

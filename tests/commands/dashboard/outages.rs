@@ -28,7 +28,7 @@ async fn an_outage_keeps_the_attempts_and_causes_beside_one_notice() {
     while stale_seconds.len() < 12 {
         let (overview, detail) = (served.get("/", 200).await, served.get(EXPORT, 200).await);
         assert_shows(&overview, &["tag kind\">OOMKilled"]);
-        assert_shows(&detail, &["export-b</code>", "24Mi", "Probe failed", "Logs are locked"]);
+        assert_shows(&detail, &["export-b</code>", "24Mi", "Probe failed", "log-source"]);
         for page in [&overview, &detail] {
             assert!(!page.contains("could not be read") && !page.contains("fewer namespaces"), "{page}");
             assert_eq!(page.matches("notice warn").count(), usize::from(page.contains(">Stale<")), "{page}");
@@ -39,7 +39,7 @@ async fn an_outage_keeps_the_attempts_and_causes_beside_one_notice() {
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
-    served.get_as(&format!("{EXPORT}/logs?job={job}&log=export-b/work/0"), &served.token, 503).await;
+    served.get_raw(&format!("{EXPORT}/logs?job={job}&log=export-b/work/0"), 503).await;
     let unread = served.get("/cronjobs/batch/shop/backup", 200).await;
     assert_shows(&unread, &["will be read when the API server is back"]);
     cluster.sandbox.heal();
@@ -59,7 +59,7 @@ async fn pods_and_events_that_cannot_be_read_are_not_said_to_be_gone() {
     for claim in ["No Pod found", "the Pods are gone", "None found"] {
         assert!(!page.contains(claim), "{claim}");
     }
-    served.get_as(&format!("{EXPORT}/logs?job={job}&log=export-b/work/0"), &served.token, 502).await;
+    served.get_raw(&format!("{EXPORT}/logs?job={job}&log=export-b/work/0"), 502).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,6 +72,36 @@ async fn after_dropped_traffic_the_page_is_stale_until_it_has_the_changes() {
     served.until("/", 200, ">Stale<").await;
     network.restore(true);
     assert_shows(&served.until("/", 200, ">Connected<").await, &["<b>meanwhile</b>"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_short_loss_of_the_connections_the_changes_arrive_or_the_page_is_stale() {
+    let cluster = Cluster::start().await;
+    let network = Network::to(&cluster.address).await;
+    let served = cluster.dashboard(&["-A", &format!("--server=http://127.0.0.1:{}", network.port)]).synced().await;
+    for (name, resets) in [("with-resets", true), ("without-resets", false)] {
+        network.drop_traffic();
+        cluster.add("shop", name, json!({})).await;
+        network.restore(resets);
+        assert_is_not_connected_without(&served, name).await;
+    }
+}
+
+/// Waits until the overview has the CronJob `name`. It must say `Stale` soon if it has not, by its own clock.
+async fn assert_is_not_connected_without(served: &Served, name: &str) {
+    let mut connected_seconds = Vec::new();
+    loop {
+        let page = served.get("/", 200).await;
+        if page.contains(&format!("<b>{name}</b>")) {
+            return;
+        }
+        if page.contains(">Connected<") {
+            connected_seconds.extend(between(&page, "id=\"clock\"", "<"));
+            connected_seconds.dedup();
+        }
+        assert!(connected_seconds.len() <= 15, "Connected without {name} at {connected_seconds:?}");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
 }
 
 /// A dashboard that reaches a real API server through a [`Network`]. The audit log shows its requests.
@@ -163,11 +193,26 @@ async fn the_watches_resume_on_a_new_connection_after_dropped_traffic_on_a_real_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a control plane"]
+async fn after_a_short_loss_of_the_connection_to_a_real_api_server_the_changes_arrive_or_the_page_is_stale() {
+    let remote = Remote::start().await;
+    assert_eq!(remote.statuses_during(2).await, ["Connected"]);
+    let before = remote.requests();
+    for (name, resets) in [("with-resets", true), ("without-resets", false)] {
+        remote.network.drop_traffic();
+        remote.create(name);
+        remote.network.restore(resets);
+        assert_is_not_connected_without(&remote.served, name).await;
+        remote.served.until("/", 200, ">Connected<").await;
+    }
+    assert_eq!(remote.requests().lists, before.lists);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
 async fn a_slow_real_api_server_causes_no_list_and_no_flapping() {
     let remote = Remote::start().await;
     assert_eq!(remote.statuses_during(2).await, ["Connected"]);
     let before = remote.requests();
-    // The first slow response cannot be told from the end of an outage, so the watches are reopened once.
     remote.network.delay(Duration::from_secs(7));
     remote.served.until("/", 200, ">Stale<").await;
     remote.served.until("/", 200, ">Connected<").await;
@@ -175,5 +220,5 @@ async fn a_slow_real_api_server_causes_no_list_and_no_flapping() {
     assert_eq!(remote.statuses_during(10).await, ["Connected"]);
     remote.served.until("/", 200, "<b>meanwhile</b>").await;
     let after = remote.requests();
-    assert_eq!((after.lists, after.watches), (before.lists, before.watches + 1));
+    assert_eq!((after.lists, after.watches), (before.lists, before.watches));
 }

@@ -159,7 +159,7 @@ async fn the_way_back_to_the_overview_keeps_its_filters_and_its_zone() {
     let cluster = Cluster::start().await;
     let served = cluster.dashboard(&["-A"]).synced().await;
     let query = "q=disk&namespace=shop&tz=Asia%2FTokyo&health=failing&sort=-name";
-    let home = format!("href=\"/?{}\">All CronJobs", query.replace('&', "&#38;"));
+    let home = format!("href=\"{}/?{}\">All CronJobs", served.root, query.replace('&', "&#38;"));
     let last_link = |page: &str| between(page, "data-row href=\"", "\"").pop().unwrap().replace("&#38;", "&");
     let page = served.get(&last_link(&served.get(&format!("/?{query}"), 200).await), 200).await;
     assert_shows(&page, &[&home]);

@@ -23,11 +23,10 @@ async fn a_row_has_the_real_cause_and_the_recent_runs() {
     );
     let strip = between(&page, "class=\"strip\"", "</span>").remove(0);
     assert_eq!(between(&strip, "class=\"", "\""), ["good", "good", "good", "bad"]);
-    assert!(!page.contains(LAST_WORDS));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_has_figures_attempts_and_events_but_no_output_without_the_token() {
+async fn a_page_has_figures_attempts_events_and_output() {
     let cluster = Cluster::start().await;
     let job = cluster.add_export().await;
     let served = cluster.dashboard(&["-A"]).synced().await;
@@ -37,9 +36,7 @@ async fn a_page_has_figures_attempts_and_events_but_no_output_without_the_token(
     let attempts = between(&page, "<li id=\"attempt/", "</li>");
     assert_shows(&attempts[0], &["export-a", "Failed", "code 1", "1m30s"]);
     assert_shows(&attempts[1], &["export-b", "Failed", "24Mi"]);
-    assert_shows(&page, &["Probe failed: &#60;img", "#token=", &format!("logs export -n shop --job {job}")]);
-    assert!(!page.contains(LAST_WORDS) && !page.contains("exported row") && !page.contains(&served.token));
-    assert_shows(&served.get_as(EXPORT, &served.token, 200).await, &["id=\"log-source\"", LAST_WORDS]);
+    assert_shows(&page, &["Probe failed: &#60;img", &job, "id=\"log-source\"", LAST_WORDS]);
 
     let earlier = between(&page, "data-row href=\"", "\"").remove(1);
     let page = served.until(&format!("{EXPORT}{earlier}"), 200, "No Pod found").await;
@@ -47,20 +44,14 @@ async fn a_page_has_figures_attempts_and_events_but_no_output_without_the_token(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn logs_need_the_token_and_belong_to_the_cronjob() {
+async fn a_log_is_cut_and_belongs_to_the_cronjob() {
     let cluster = Cluster::start().await;
     let job = cluster.add_export().await;
     let other = json!({"metadata": {"name": job, "uid": "another"}});
     cluster.put_pod(&other, "stranger", status("Pending", running(), waiting("PodInitializing"))).await;
-    let (served, second) = (cluster.dashboard(&["-A"]).synced().await, cluster.dashboard(&["-A"]));
+    let served = cluster.dashboard(&["-A"]).synced().await;
     let path = format!("{EXPORT}/logs?job={job}&log=export-b/work/0");
-    assert_shows(&served.get(&path, 401).await, &["Logs need the token"]);
-    served.get(&format!("{path}&token={}", served.token), 401).await;
-    for wrong in ["", &served.token[1..], &format!("{}0", served.token), &second.token] {
-        served.get_as(&path, wrong, 401).await;
-    }
-
-    let log = served.get_as(&path, &served.token, 200).await;
+    let log = served.get_raw(&path, 200).await;
     let lines: Vec<_> = log.lines().collect();
     assert_eq!((lines.len(), lines[1]), (1001, "exported row 202"));
     assert_shows(lines[0], &["Earlier lines are left out"]);
@@ -72,10 +63,10 @@ async fn logs_need_the_token_and_belong_to_the_cronjob() {
         (path.replace("shop/export", "shop/gone"), 404),
         (format!("{EXPORT}/logs?job={job}"), 400),
     ] {
-        served.get_as(&path, &served.token, code).await;
+        served.get_raw(&path, code).await;
     }
     cluster.sandbox.faults().install(Fault::refuse(403, None).resource("", "pods").name("export-b"));
-    assert_shows(&served.get_as(&path, &served.token, 502).await, &["The log cannot be read"]);
+    assert_shows(&served.get_raw(&path, 502).await, &["The log cannot be read"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -111,14 +102,63 @@ async fn an_observed_cronjob_is_marked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_search_finds_an_error_line_only_with_the_token() {
+async fn the_search_finds_an_error_line_until_another_has_been_read() {
     let cluster = Cluster::start().await;
     let job =
         cluster.sandbox.get(resources::find("batch", "v1", "jobs").unwrap(), "shop", &job_name("backup", cluster.due));
-    cluster.put_pod(&job.unwrap(), "backup-a", status("Failed", ended(0, "Completed"), ended(1, "Error"))).await;
+    let failed = || status("Failed", ended(0, "Completed"), ended(1, "Error"));
+    cluster.put_pod(&job.unwrap(), "backup-a", failed()).await;
     cluster.sandbox.set_log("shop", "backup-a", "work", "error: the ledger is locked\n");
     let served = cluster.dashboard(&["-A"]).synced().await;
-    served.until_as("/", "the ledger is locked").await;
-    assert_shows(&served.get_as("/?q=Ledger+locked", &served.token, 200).await, &["<b>backup</b>"]);
-    assert_shows(&served.get("/?q=Ledger+locked", 200).await, &["No CronJob matches"]);
+    let search = "/?q=Ledger+locked";
+    served.until(search, 200, "the ledger is locked").await;
+
+    let cronjob = cluster.sandbox.get(resources::find("batch", "v1", "cronjobs").unwrap(), "shop", "backup").unwrap();
+    let condition = json!({"type": "Failed", "reason": "BackoffLimitExceeded"});
+    let job = cluster.add_job(&cronjob, cluster.due + chrono::TimeDelta::hours(1), condition, 5).await;
+    cluster.put_pod(&job, "backup-b", failed()).await;
+    cluster.sandbox.set_log("shop", "backup-b", "work", "error: the ledger is locked again\n");
+    for attempt in 0.. {
+        let page = served.get(search, 200).await;
+        assert!(page.contains("<b>backup</b>") && attempt < 900, "{page}");
+        if page.contains("locked again") {
+            break;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
+
+    let condition = json!({"type": "Failed", "reason": "BackoffLimitExceeded"});
+    let job = cluster.add_job(&cronjob, cluster.due + chrono::TimeDelta::minutes(90), condition, 5).await;
+    cluster.sandbox.set_log("shop", "backup-c", "work", "error: no route to host\n");
+    cluster.put_pod(&job, "backup-c", failed()).await;
+    served.until(search, 200, "No CronJob matches").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_search_finds_the_health_the_name_of_the_cause_and_the_api() {
+    let cluster = Cluster::start().await;
+    let served = cluster.dashboard(&["-A"]).synced().await;
+    for (words, name) in
+        [("failing", "backup"), ("overdue", "report"), ("BackoffLimitExceeded", "backup"), ("Volcano", "train")]
+    {
+        assert_eq!(served.names(&format!("/?q={words}")).await, [name], "{words}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn advised_commands_name_the_api_if_both_have_a_cronjob_of_that_name() {
+    let cluster = Cluster::start().await;
+    let (backup, flag) = ("/cronjobs/batch/shop/backup", "backup -n shop --api kubernetes");
+    let served = cluster.dashboard(&["-A"]).synced().await;
+    assert!(!served.until(backup, 200, "backup -n shop").await.contains("--api"));
+    assert!(!cluster.run("explain backup", 0).0.contains("--api"));
+
+    let volcano = resources::find("batch.volcano.sh", "v1alpha1", "cronjobs").unwrap();
+    let mut namesake = cluster.sandbox.get(volcano, "ml", "train").unwrap();
+    namesake["metadata"] = json!({"name": "backup"});
+    cluster.send(http::Method::POST, "/apis/batch.volcano.sh/v1alpha1/namespaces/shop/cronjobs", namesake).await;
+    served.until(backup, 200, flag).await;
+    for command in ["explain backup --api kubernetes", "explain cronjob.batch/backup"] {
+        assert_shows(&cluster.run(command, 0).0, &[flag]);
+    }
 }

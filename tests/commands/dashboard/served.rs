@@ -5,16 +5,15 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use tokio::net::TcpStream;
-
 use crate::support::process::{KillOnDrop, binary};
-use crate::support::web::{get, get_plain};
+use crate::support::web::get_plain;
 
 pub(crate) struct Served {
     _process: KillOnDrop,
     pub(crate) url: String,
     pub(crate) port: u16,
-    pub(crate) token: String,
+    /// What the path of each page begins with.
+    pub(crate) root: String,
 }
 
 pub(crate) fn command(kubeconfig: &Path) -> Command {
@@ -33,9 +32,9 @@ impl Served {
         let mut process = KillOnDrop::spawn(command.stdout(Stdio::piped()));
         let mut lines = BufReader::new(process.0.stdout.take().unwrap()).lines();
         let url = lines.find_map(|line| line.unwrap().strip_prefix(prefix).map(str::to_owned)).unwrap();
-        let port = url.strip_prefix("http://127.0.0.1:").unwrap().trim_end_matches('/').parse().unwrap();
-        let token = lines.next().unwrap().unwrap().split_once("#token=").map(|(_, token)| token.to_owned());
-        Self { _process: process, url, port, token: token.unwrap_or_default() }
+        let rest = url.strip_prefix("http://127.0.0.1:").unwrap();
+        let (port, root) = rest.split_at(rest.find('/').unwrap());
+        Self { _process: process, port: port.parse().unwrap(), root: root.trim_end_matches('/').to_owned(), url }
     }
 
     pub(crate) async fn synced(self) -> Self {
@@ -43,9 +42,10 @@ impl Served {
         self
     }
 
-    /// The body, with each run of white space as one space.
+    /// The body, with each run of white space as one space. All paths but `/readyz` are below the root.
     async fn request(&self, path: &str) -> (u16, String) {
-        let (code, body) = get_plain(self.port, path).await.unwrap();
+        let root = if path == "/readyz" { "" } else { &self.root };
+        let (code, body) = get_plain(self.port, &format!("{root}{path}")).await.unwrap();
         (code, body.split_whitespace().collect::<Vec<_>>().join(" "))
     }
 
@@ -55,10 +55,9 @@ impl Served {
         response.1
     }
 
-    /// The unchanged body of a request with a bearer token.
-    pub(crate) async fn get_as(&self, path: &str, token: &str, code: u16) -> String {
-        let response =
-            get(TcpStream::connect(("127.0.0.1", self.port)).await.unwrap(), path, Some(token)).await.unwrap();
+    /// Like [`Self::get`], with the white space unchanged.
+    pub(crate) async fn get_raw(&self, path: &str, code: u16) -> String {
+        let response = get_plain(self.port, &format!("{}{path}", self.root)).await.unwrap();
         assert_eq!(response.0, code, "{path}: {}", response.1);
         response.1
     }
@@ -72,18 +71,6 @@ impl Served {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
         panic!("{path} never had {code} and {text:?}: {:?}", self.request(path).await);
-    }
-
-    /// Waits until the page has `text` for a request with the token.
-    pub(crate) async fn until_as(&self, path: &str, text: &str) -> String {
-        for _attempt in 0..900 {
-            let page = self.get_as(path, &self.token, 200).await;
-            if page.contains(text) {
-                return page;
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        panic!("{path} never had {text:?}");
     }
 
     /// The names in the table.

@@ -31,7 +31,7 @@ after(() => browser.close());
 /**
  * @param {TestContext} t
  * @param {{ flags?: string[], kubeconfig?: string, port?: string }} options
- * @returns {Promise<{ url: string, urlWithToken: string, stop: () => Promise<unknown[]> }>}
+ * @returns {Promise<{ url: string, stop: () => Promise<unknown[]> }>}
  *   `stop` resolves to the exit code and signal.
  */
 export async function serve(t, { flags = ["-A"], kubeconfig = setup.kubeconfig, port = "0" } = {}) {
@@ -44,11 +44,7 @@ export async function serve(t, { flags = ["-A"], kubeconfig = setup.kubeconfig, 
     return exit;
   };
   t.after(stop);
-  let url = "";
-  for await (const line of createInterface(child.stdout)) {
-    if (url) return { url, urlWithToken: line.replace("With logs: ", ""), stop };
-    url = line;
-  }
+  for await (const url of createInterface(child.stdout)) return { url, stop };
   return assert.fail("the dashboard printed no URL");
 }
 

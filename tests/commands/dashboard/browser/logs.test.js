@@ -4,15 +4,13 @@ import { inspect, open, serve, setup, showContainersAsRunning } from "./harness.
 
 const EXPORT = "cronjobs/batch/shop/export";
 
-test("the printed address unlocks logs, for this port only", async (t) => {
-  const { url, urlWithToken } = await serve(t, { kubeconfig: setup.failures });
-  const page = await open(t, url + EXPORT);
-  await page.getByText("Logs are locked").waitFor();
-  await inspect(page, "locked");
+test("the printed address leads to the logs, and no other does", async (t) => {
+  const { url } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, `${new URL(url).origin}/${EXPORT}`);
+  await page.getByText("Open the whole address").waitFor();
 
-  await page.goto(urlWithToken);
+  await page.goto(url);
   await page.getByText("OOMKilled").waitFor();
-  assert.equal(page.url(), url);
   await inspect(page, "causes");
   await page.getByRole("link", { name: "shop/export" }).click();
   const log = page.getByRole("region", { name: "Log", exact: true });
@@ -20,17 +18,23 @@ test("the printed address unlocks logs, for this port only", async (t) => {
   assert.equal(await log.locator("*").count(), 0);
   assert.ok(await log.evaluate((it) => it.scrollTop > 0), "it starts at the end");
   await inspect(page, "logs");
+});
 
-  const other = await serve(t, { kubeconfig: setup.failures });
-  const request = page.waitForRequest((it) => it.resourceType() === "fetch" && it.url() === other.url + EXPORT);
-  await page.goto(other.url + EXPORT);
+test("a link to another site does not pass the address on", async (t) => {
+  const { url } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, `${url}cronjobs/batch/shop/invoices`);
+  await page.context().route("https://wiki.example/**", (route) => route.fulfill({ body: "runbook" }));
+  const request = page.context().waitForEvent("request", (it) => it.url().startsWith("https://wiki.example/"));
+  const popup = page.waitForEvent("popup");
+  await page.getByRole("link", { name: "runbook" }).click();
   const headers = await (await request).allHeaders();
-  assert.deepEqual([headers.authorization, headers.cookie, headers.referer], [undefined, undefined, undefined]);
+  assert.deepEqual([headers.referer, headers.cookie], [undefined, undefined]);
+  assert.deepEqual(await (await popup).evaluate(() => [document.referrer, opener]), ["", null]);
 });
 
 test("the keyboard chooses a log, and updates keep it", async (t) => {
-  const { url, urlWithToken } = await serve(t, { kubeconfig: setup.failures });
-  const page = await open(t, urlWithToken.replace(url, url + EXPORT));
+  const { url } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, url + EXPORT);
   await page.getByText("exported row 1200").waitFor();
   await page.getByLabel("Container").focus();
   await page.keyboard.press("ArrowUp");
@@ -56,8 +60,8 @@ test("events are below the runs, and Normal ones stay unfolded through updates",
 });
 
 test("a deleted Job leaves its output as text, its links and its days", async (t) => {
-  const { url, urlWithToken } = await serve(t, { kubeconfig: setup.failures });
-  const page = await open(t, urlWithToken.replace(url, `${url}cronjobs/batch/shop/invoices`));
+  const { url } = await serve(t, { kubeconfig: setup.failures });
+  const page = await open(t, `${url}cronjobs/batch/shop/invoices`);
   await page.getByText("password authentication failed").waitFor();
   assert.equal(await page.locator("#output *").count(), 0);
   assert.equal(await page.getByRole("link", { name: "runbook" }).getAttribute("href"), "https://wiki.example/invoices");
@@ -66,20 +70,25 @@ test("a deleted Job leaves its output as text, its links and its days", async (t
 });
 
 test("the search finds the zone and the error line of a row", async (t) => {
-  const page = await open(t, (await serve(t, { kubeconfig: setup.failures })).urlWithToken);
+  const page = await open(t, (await serve(t, { kubeconfig: setup.failures })).url);
   await page.getByText("password authentication failed").waitFor();
   for (const [words, name] of [
     ["Kolkata", "shop/archive"],
+    ["volcano", "ml/train"],
+    ["overdue", "shop/report"],
     ["password authentication", "shop/invoices"],
   ]) {
     await page.getByRole("searchbox").fill(words);
     await page.locator("tbody tr:only-child", { hasText: name }).waitFor();
   }
+  const reloaded = await page.reload();
+  assert.match((await reloaded?.text()) ?? "", /<b>invoices</);
 });
 
-test("the page says that it is not updating a clicked command", async (t) => {
+test("the page says that it is not updating a selected command", async (t) => {
   const page = await open(t, (await serve(t, { kubeconfig: setup.failures })).url + EXPORT);
-  await page.locator(".command").click();
+  const command = page.locator("#run li code", { hasText: "--job" });
+  await command.selectText();
   await page.route(page.url(), async (route) => {
     const response = await route.fetch();
     await route.fulfill({ response, body: (await response.text()).replaceAll(/export-\d+/g, "export-next") });
@@ -87,17 +96,17 @@ test("the page says that it is not updating a clicked command", async (t) => {
   await page.locator("#job-title", { hasText: "export-next" }).waitFor();
   assert.equal(await page.locator("#status").innerText(), "Not updating selected text");
   await page.locator("#job-title").click();
-  await page.locator(".command", { hasText: "export-next" }).waitFor();
+  await command.filter({ hasText: "export-next" }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
 test("the page says that it is not updating a selected log", async (t) => {
-  const { url, urlWithToken } = await serve(t, { kubeconfig: setup.failures });
+  const { url } = await serve(t, { kubeconfig: setup.failures });
   const page = await open(t, "about:blank");
   let body = "first line";
   await page.route(/\/logs\?/, (route) => route.fulfill({ body }));
   await showContainersAsRunning(page, url + EXPORT);
-  await page.goto(urlWithToken.replace(url, url + EXPORT));
+  await page.goto(url + EXPORT);
   await page.getByText("first line").selectText();
   body = "second line";
   await page.getByText("Not updating selected text").waitFor();

@@ -54,11 +54,11 @@ async function proxy(t, api) {
 
 test("an outage keeps the attempts and the log beside one notice", async (t) => {
   const network = await proxy(t, setup.failuresApi);
-  const { url, urlWithToken } = await serve(t, { flags: network.flags });
+  const { url } = await serve(t, { flags: network.flags });
   const address = `${url}cronjobs/batch/shop/export`;
   const page = await open(t, "about:blank");
   await showContainersAsRunning(page, address);
-  await page.goto(urlWithToken.replace(url, address));
+  await page.goto(address);
   await page.getByText("exported row 1200").waitFor();
   network.refuse();
   await page.getByText("Stale since").waitFor();
@@ -93,4 +93,19 @@ test("after dropped traffic, Connected comes with the changes that were missed",
   network.restore();
   await page.getByText("Connected", { exact: true }).waitFor();
   assert.equal(await page.locator(".badge").innerText(), "Suspended");
+});
+
+test("after a short loss of the connections, the page does not stay Connected without the changes", async (t) => {
+  const network = await proxy(t, setup.api);
+  const page = await open(t, `${(await serve(t, { flags: network.flags })).url}?q=batch-43`);
+  await page.locator("table").waitFor();
+  network.drop();
+  await suspend("batch-43");
+  network.restore();
+  let connected = 0;
+  while ((await page.locator(".badge").innerText()) !== "Suspended") {
+    await page.waitForResponse(/batch-43/);
+    if ((await page.locator("#status").innerText()) === "Connected") connected++;
+    assert.ok(connected <= 7, "updates that said Connected");
+  }
 });

@@ -41,7 +41,7 @@ test("a disconnected page keeps its rows", async (t) => {
   await inspect(page, "stale");
 });
 
-test("a page reports that the command has stopped, and continues after a restart", async (t) => {
+test("a page reports that the command has stopped, also after a restart with another address", async (t) => {
   const { url, stop } = await serve(t);
   const page = await open(t, `${url}?namespace=shop`);
   await page.locator("table").waitFor();
@@ -50,8 +50,9 @@ test("a page reports that the command has stopped, and continues after a restart
   assert.equal(await page.locator("[data-row]").count(), 4);
   await inspect(page, "stopped");
   await serve(t, { port: new URL(url).port });
-  await page.getByText("Connected", { exact: true }).waitFor();
-  assert.ok(await page.locator("#stopped").isHidden());
+  await page.waitForResponse((response) => response.status() === 404);
+  assert.ok(await page.getByText("open the new address").isVisible());
+  assert.equal(await page.locator("[data-row]").count(), 4);
 });
 
 test("unhealthy rows are in view without scrolling, on a laptop and on a phone", async (t) => {

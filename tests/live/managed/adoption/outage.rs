@@ -69,8 +69,10 @@ async fn dashboard_shows(plane: &ControlPlane, expected: &str) {
     command.args(["dashboard", "-A", "--port=0"]).env("KUBECONFIG", plane.admin_kubeconfig()).stdout(Stdio::piped());
     let mut process = KillOnDrop::spawn(&mut command);
     let url = BufReader::new(process.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-    let port = url.trim_end_matches('/').rsplit(':').next().unwrap().parse().unwrap();
-    for path in ["/", "/cronjobs/batch/forbid/task"] {
+    let url: http::Uri = url.parse().unwrap();
+    let port = url.port_u16().unwrap();
+    for page in ["", "cronjobs/batch/forbid/task"] {
+        let path = &format!("{}{page}", url.path());
         let page = || {
             tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(get_plain(port, path))).unwrap().1
         };
