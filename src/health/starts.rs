@@ -159,7 +159,8 @@ impl Facts<'_> {
         let pending_runs = self.pending_runs.ok()?;
         let last_handled =
             self.scheduled().find(|run| run.job_name.is_some() || run.is_skipped_by_user()).map(Run::last_time);
-        let after = last_handled.max(self.dropped_by_edit()).max(self.succeeded).or(self.cronjob.creation_time)?;
+        // A backfill may have succeeded for a time before the CronJob's creation, when no run was due.
+        let after = last_handled.or(self.cronjob.creation_time).max(self.dropped_by_edit()).max(self.succeeded)?;
         // `pending_runs` leaves out the last recorded time, so the recorded runs are searched too.
         let recorded = self.scheduled().map(|run| run.scheduled_time).rfind(|at| *at > after);
         let scheduled_time = match pending_runs.nth_run_after(after, 0, &mut Budget::full()) {
