@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::hash::BuildHasher;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
 use parking_lot::Mutex;
 use reqwest::{Client, Url, redirect};
+use rustc_hash::FxBuildHasher;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
@@ -83,6 +85,15 @@ impl HttpTransport {
 impl Transport for HttpTransport {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>> {
         Box::pin(self.post(request))
+    }
+
+    fn address_hash(&self, receiver: &str) -> BoxFuture<'_, Option<u64>> {
+        let endpoint = self.endpoints.get(receiver).cloned();
+        let read = move || {
+            let files = &endpoint?.files;
+            Some(FxBuildHasher.hash_one((files.url().ok()?, files.authorization().ok()?)))
+        };
+        Box::pin(async { tokio::task::spawn_blocking(read).await.ok()? })
     }
 }
 

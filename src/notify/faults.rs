@@ -1,7 +1,7 @@
 //! Reports a receiver that notifications do not reach. It cannot be told so itself.
 //!
-//! A receiver either *rejects* a notification, which is then dropped, or is *failing*: its requests are retried, and
-//! none succeeds. The two are reported independently, so that neither silences the other.
+//! A receiver either *rejects* a notification, or is *failing*: its requests are retried, and none
+//! succeeds. The two are reported independently, so that neither silences the other.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,9 +115,16 @@ impl Faults {
         self.end_failing();
     }
 
-    pub(super) fn on_rejected(&mut self, status: u16, notification: &Arc<Notification>, time: WallTime) {
+    /// `consequence` continues the sentence about the rejection.
+    pub(super) fn on_rejected(
+        &mut self,
+        status: u16,
+        consequence: &str,
+        notification: &Arc<Notification>,
+        time: WallTime,
+    ) {
         let predicate =
-            format!("rejected a notification with HTTP status {status} at {}, so it was dropped", timestamp(time));
+            format!("rejected a notification with HTTP status {status} at {}{consequence}", timestamp(time));
         self.rejected.on_fault(Fault { predicate, time, notification: notification.clone() });
         self.end_failing();
     }

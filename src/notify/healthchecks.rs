@@ -13,7 +13,9 @@ use reqwest::Url;
 use tokio::time::Instant;
 
 use super::limits::PingLimit;
-use super::protocol::{Batch, CONCURRENCY, DEFAULT_LIFETIME, Dispatcher, Protocol, incident_changes};
+use super::protocol::{
+    Batch, CONCURRENCY, DEFAULT_LIFETIME, Dispatcher, Protocol, incident_changes, is_incident_change,
+};
 use super::queue::Queue;
 use super::state::DeliveryOutcome;
 use super::text::{self, MessageContext};
@@ -54,7 +56,7 @@ impl Dispatcher for PingLimit {
         is_current(notification, recipient)
     }
 
-    fn on_outcome(&mut self, batch: &Batch, outcome: DeliveryOutcome, now: Instant) {
+    fn on_outcome(&mut self, batch: &Batch, outcome: DeliveryOutcome, _queue: &mut Queue, now: Instant) {
         if let (Batch::Single { notification, .. }, DeliveryOutcome::Sent) = (batch, outcome) {
             self.record(notification, now);
         }
@@ -84,10 +86,10 @@ impl Protocol for Healthchecks {
 
     /// A check would go down without its successes, so the subscription selects only among the problems.
     fn recipient(&self, name: Arc<str>, subscribed: Kinds) -> Recipient {
-        use NotificationKind::{Recovered, Skipped, Succeeded};
+        use NotificationKind::{Dismissed, Recovered, Skipped, Succeeded};
         let problems = subscribed.iter().filter(|kind| kind.is_problem());
         let runs: Kinds = problems.chain([Recovered, Succeeded, Skipped]).collect();
-        Recipient { runs, changes: incident_changes(runs), ..Recipient::of_nothing(name) }
+        Recipient { runs, changes: incident_changes(runs).with(Dismissed), ..Recipient::of_nothing(name) }
     }
 
     /// The check of a suspended CronJob would otherwise go down.
@@ -109,10 +111,10 @@ impl Protocol for Healthchecks {
 }
 
 /// Whether the ping agrees with the state that the check should show now. A change of the incident does. The
-/// result of a single run may not, for example if an older run ends late. Only the kinds of problems that `recipient`
+/// result of a single run may not, for example if an older run ends late, and neither may a dismissal. Only the kinds of problems that `recipient`
 /// gets can make its check go down.
 fn is_current(notification: &Notification, recipient: &Recipient) -> bool {
-    let is_change = notification.to.is_some() && !notification.kind.is_routine();
+    let is_change = notification.to.is_some() && is_incident_change(notification.kind);
     let is_down = notification.open_problems.iter().any(|kind| recipient.changes.contains(kind));
     notification.may_check_in && (is_change || notification.kind.is_problem() == is_down)
 }

@@ -77,6 +77,11 @@ impl Shared {
         MessageContext { receiver, cluster, links: &self.links, now: self.clock.wall() }
     }
 
+    /// See [`Transport::address_hash`].
+    pub(super) async fn address_hash(&self, index: usize) -> Option<u64> {
+        timeout(REQUEST_TIMEOUT, self.transport.address_hash(&self.config.receivers[index].name)).await.ok()?
+    }
+
     pub(super) async fn send(&self, request: Request) -> Result<Response, DeliveryError> {
         timeout(REQUEST_TIMEOUT, self.transport.send(request)).await.unwrap_or(Err(DeliveryError::Timeout))
     }

@@ -88,6 +88,11 @@ pub(super) trait Protocol: Sync {
         false
     }
 
+    /// Whether the dispatcher keeps what the receiver has rejected with this HTTP status, and tries it again slowly.
+    fn keeps_rejected(&self, _status: u16) -> bool {
+        false
+    }
+
     /// The limit on the worker's backoff while all its requests fail.
     ///
     /// The default only limits the request rate, because the queue backs off for each `Batch::Single`. A type that
@@ -129,7 +134,16 @@ pub(super) trait Dispatcher: Send {
         true
     }
 
-    fn on_outcome(&mut self, _batch: &Batch, _outcome: DeliveryOutcome, _now: Instant) {}
+    /// Takes in the result of a request. What it removes from `queue` is not settled by that result.
+    fn on_outcome(&mut self, _batch: &Batch, _outcome: DeliveryOutcome, _queue: &mut Queue, _now: Instant) {}
+
+    /// Whether it keeps notifications that the receiver has rejected.
+    fn has_rejected(&self) -> bool {
+        false
+    }
+
+    /// Makes those notifications due, because the receiver's URL or token has changed.
+    fn retry_rejected(&mut self, _now: Instant) {}
 
     /// Takes in the alerts of one CronJob, and returns whether there may be something new to send.
     fn on_alerts(&mut self, _alerts: &Alerts<'_>, _subscribed: Kinds, _now: WallTime) -> bool {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use rustc_hash::FxHashMap;
 use tokio::time::Instant;
 
-use crate::model::{Kinds, Notification};
+use crate::model::{Kinds, Notification, ObjectKey};
 
 pub(super) const CAPACITY: usize = 20_000;
 pub(super) const FIRST_BACKOFF: Duration = Duration::from_secs(1);
@@ -69,9 +69,18 @@ impl Queue {
     pub(super) fn withdraw(&mut self, notifications: &[Arc<Notification>]) {
         for notification in notifications {
             if self.remove(notification) {
-                self.withdrawn.push(Arc::clone(&notification.key));
+                self.settle(notification);
             }
         }
+    }
+
+    /// Like [`Self::withdraw`], for a notification that was removed earlier.
+    pub(super) fn settle(&mut self, notification: &Notification) {
+        self.withdrawn.push(Arc::clone(&notification.key));
+    }
+
+    pub(super) fn has_cronjob(&self, key: &ObjectKey) -> bool {
+        self.namespaces.entries.get(&key.namespace).is_some_and(|namespace| namespace.entries.contains_key(&key.name))
     }
 
     pub(super) fn take_withdrawn(&mut self) -> Vec<Arc<str>> {

@@ -46,6 +46,8 @@ pub(super) enum DropReason {
 pub(super) enum DeliveryOutcome {
     Sent,
     Dropped(DropReason),
+    /// The receiver rejected it with this HTTP status. What the dispatcher does not keep is dropped.
+    RejectedForNow(u16),
     /// The request should be retried. The value is the minimum delay that the receiver asked for.
     Retry(Option<Duration>),
 }
@@ -246,6 +248,14 @@ impl State {
         &mut self.outboxes[index].faults
     }
 
+    pub(super) fn has_rejected(&self, index: usize) -> bool {
+        self.outboxes[index].dispatcher.has_rejected()
+    }
+
+    pub(super) fn retry_rejected(&mut self, index: usize) {
+        self.outboxes[index].dispatcher.retry_rejected(self.clock.mono());
+    }
+
     pub(super) fn has_pending(&self) -> bool {
         !self.pending.is_empty()
     }
@@ -302,8 +312,12 @@ impl State {
     /// Applies the result of the request that carried `batch`.
     pub(super) fn on_outcome(&mut self, index: usize, batch: &Batch, outcome: DeliveryOutcome) {
         let outbox = &mut self.outboxes[index];
-        let dropped = if let DeliveryOutcome::Dropped(reason) = outcome { Some(reason) } else { None };
-        outbox.dispatcher.on_outcome(batch, outcome, self.clock.mono());
+        let dropped = match outcome {
+            DeliveryOutcome::Dropped(reason) => Some(reason),
+            DeliveryOutcome::RejectedForNow(status) => Some(DropReason::Rejected(status)),
+            DeliveryOutcome::Sent | DeliveryOutcome::Retry(_) => None,
+        };
+        outbox.dispatcher.on_outcome(batch, outcome, &mut outbox.queue, self.clock.mono());
         match (batch, outcome) {
             (Batch::Single { notification, .. }, DeliveryOutcome::Retry(_)) => {
                 outbox.queue.back_off(notification, self.clock.mono());

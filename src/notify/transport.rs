@@ -14,6 +14,11 @@ pub const HEARTBEAT: &str = "(heartbeat)";
 pub trait Transport: Send + Sync {
     /// Makes one attempt. The caller drops the future after 10 seconds.
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, DeliveryError>>;
+
+    /// A number that changes with the URL or the token of `receiver`, or `None` if they are not known.
+    fn address_hash(&self, _receiver: &str) -> BoxFuture<'_, Option<u64>> {
+        Box::pin(std::future::ready(None))
+    }
 }
 
 /// A POST request.

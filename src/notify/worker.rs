@@ -24,6 +24,8 @@ use crate::util::bucket::Bucket;
 
 /// A longer `Retry-After` is shortened to this.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
+/// How often the URL of a receiver is read while it rejects notifications.
+const ADDRESS_POLL: Duration = Duration::from_secs(5);
 
 pub(super) struct Worker {
     /// The receiver's position in the configuration.
@@ -42,9 +44,13 @@ impl Worker {
         let mut random = StdRng::seed_from_u64(shared.seed.wrapping_add(self.index as u64));
         let mut backoff = FIRST_BACKOFF;
         let protocol = shared.message_context(self.index).receiver.kind.protocol();
+        let mut address = None;
         loop {
+            let is_watching = self.watch_address(shared, &mut address).await;
             let (term, (batches, next_at)) = shared.update(|state| (state.term, state.next(self.index)));
             if batches.is_empty() {
+                let next_check = is_watching.then(|| shared.clock.mono() + ADDRESS_POLL);
+                let next_at = next_at.into_iter().chain(next_check).min();
                 tokio::select! {
                     biased;
                     () = self.has_work.notified() => continue,
@@ -76,6 +82,19 @@ impl Worker {
                 tokio::task::yield_now().await;
             }
         }
+    }
+
+    /// While rejected notifications are kept, makes them due if the receiver's URL or token is no longer the `known`
+    /// one. Returns whether to check that again.
+    async fn watch_address(&self, shared: &Shared, known: &mut Option<u64>) -> bool {
+        if !shared.update(|state| state.has_rejected(self.index)) {
+            return false;
+        }
+        let Some(address) = shared.address_hash(self.index).await else { return false };
+        if known.replace(address) != Some(address) {
+            shared.update(|state| state.retry_rejected(self.index));
+        }
+        true
     }
 
     /// Sends one batch. The result is recorded only if the leadership `term` has not ended in the meantime.
@@ -123,7 +142,11 @@ fn track_faults(
             faults.on_failed(&error, after.unwrap_or_default(), notification, &shared.clock)
         }
         DeliveryOutcome::Dropped(DropReason::Rejected(status)) => {
-            faults.on_rejected(status, notification, shared.clock.wall());
+            faults.on_rejected(status, ", so it was dropped", notification, shared.clock.wall());
+        }
+        DeliveryOutcome::RejectedForNow(status) => {
+            let consequence = ". The incidents that are still open are announced once it works again";
+            faults.on_rejected(status, consequence, notification, shared.clock.wall());
         }
         DeliveryOutcome::Sent | DeliveryOutcome::Dropped(_) => {}
     }
@@ -138,6 +161,7 @@ pub(super) fn classify(result: &Result<Response, DeliveryError>, protocol: &dyn 
         429 => DeliveryOutcome::Retry(retry_after.or(Some(FIRST_BACKOFF))),
         408 | 500.. => DeliveryOutcome::Retry(retry_after),
         status if protocol.retries_status(status) => DeliveryOutcome::Retry(retry_after),
+        status if protocol.keeps_rejected(status) => DeliveryOutcome::RejectedForNow(status),
         status => DeliveryOutcome::Dropped(DropReason::Rejected(status)),
     }
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::{IncidentChange, REMINDER_AFTER};
 use crate::health::Incompleteness;
 use crate::model::{
-    Health, History, Incident, IncidentCondition, Incomplete, JobResult, NotificationKind, NotificationRoute, RunKey,
+    Health, History, Incident, IncidentCondition, Incomplete, JobResult, NotificationKind, NotificationRoute,
+    Recipient, RunKey,
 };
 
 /// A success for the last outstanding time.
@@ -38,8 +39,10 @@ impl IncidentChange {
         let notified = incident.incomplete.take()?.notified;
         if set.was_dismissed() {
             let (recovered, dismissed) = (NotificationKind::Recovered, NotificationKind::Dismissed);
-            let chats = route.of(recovered, Some(&notified)).filter(|recipient| recipient.is_chat_for(recovered));
-            let to = chats.map(|recipient| recipient.name.clone()).collect();
+            let is_told =
+                |recipient: &&Recipient| recipient.is_chat_for(recovered) || recipient.changes.contains(dismissed);
+            let to =
+                route.of(recovered, Some(&notified)).filter(is_told).map(|recipient| recipient.name.clone()).collect();
             self.send(self.announcement(dismissed, RunKey::scheduled(self.now)), dismissed, to, route);
             return None;
         }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::outbreak::{Condition, Member, MemberId, MemberTurn, Outbreak, id_of};
+use super::outbreak::{Condition, Member, MemberTurn, Outbreak, id_of};
 use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
-use crate::model::{CauseKey, Flavor, Notification, NotificationKind, ObjectKey, timestamp};
+use crate::model::{CauseKey, Notification, NotificationKind, ObjectKey};
 use crate::notify::text::{self, MessageContext};
 
 /// The limit for a list of CronJobs.
@@ -112,7 +112,7 @@ impl Report {
             parts.extend(evidence(&example.problem, context, output_bytes).map(Part::Needed));
             parts.extend(named("Latest", &new_problems));
         }
-        let incomplete = self.in_condition(Condition::Incomplete);
+        let incomplete = selected(&self.members, |member| member.condition == Condition::Incomplete);
         if has_ending && !incomplete.is_empty() {
             parts.push(Part::Needed(outstanding_step(&incomplete)));
         }
@@ -182,7 +182,7 @@ impl Report {
     /// The repair of a lapse, the command that runs the remaining CronJobs again once recoveries have begun, or else
     /// the one that lists them.
     fn next_step(&self, example: &Notification, has_ending: bool, max_bytes: usize) -> Option<String> {
-        let lapsed = Vec::from_iter(self.members.iter().filter(|it| it.has_lapse).map(|it| id_of(&it.problem)));
+        let lapsed = selected(&self.members, |member| member.has_lapse);
         if let Some(lapse) = &example.lapse
             && !lapsed.is_empty()
             && !self.has_several_causes
@@ -196,7 +196,8 @@ impl Report {
         if !has_ending || self.has_several_causes || example.kind == NotificationKind::Stuck {
             return Some(format!("Next: {}", code_span(&format!("kubectl cron list {scope} --unhealthy"), 200)));
         }
-        Some(rerun_step(&remaining, &since(&self.members), max_bytes))
+        let broken = selected(&self.members, |member| member.condition == Condition::Broken);
+        Some(rerun_step(&broken, &since(&self.members), max_bytes))
     }
 }
 
@@ -235,7 +236,8 @@ fn cronjobs(members: &[Member], is_wanted: impl Fn(&Member) -> bool) -> Vec<Obje
 }
 
 fn since(members: &[Member]) -> String {
-    members.iter().map(|member| member.since).min().map(timestamp).unwrap_or_default()
+    let first = members.iter().min_by_key(|member| member.since);
+    first.map(|member| member.problem.local_time(member.since)).unwrap_or_default()
 }
 
 fn named(label: &str, cronjobs: &[ObjectKey]) -> Option<Part> {
@@ -255,17 +257,41 @@ fn participle(kind: NotificationKind) -> &'static str {
     if kind == NotificationKind::Stuck { "been stuck" } else { text::predicate(kind) }
 }
 
-/// One command line that repairs the sorted `lapsed`, or as many as fit. `--all` would include other teams' CronJobs.
-fn repair_step(repair: &str, lapsed: &[MemberId]) -> String {
-    let command = |siblings: &[MemberId]| {
-        let names = Vec::from_iter(siblings.iter().map(|(_, cronjob)| &*cronjob.name)).join(" ");
-        let (flavor, first) = &siblings[0];
-        let api = if *flavor == Flavor::Volcano { " --api volcano" } else { "" };
-        format!("kubectl cron {repair} {names} -n {}{api}", first.namespace)
+/// What a command needs to select a CronJob. The order puts those together that one command can name.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Selected {
+    api_flag: &'static str,
+    key: ObjectKey,
+}
+
+/// The wanted ones of `members`, sorted.
+fn selected(members: &[Member], is_wanted: impl Fn(&Member) -> bool) -> Vec<Selected> {
+    let problems = members.iter().filter(|member| is_wanted(member)).map(|member| &member.problem);
+    let mut cronjobs = Vec::from_iter(problems.map(|it| Selected { api_flag: it.api_flag, key: it.cronjob.clone() }));
+    cronjobs.sort();
+    cronjobs
+}
+
+fn keys(cronjobs: &[Selected]) -> Vec<ObjectKey> {
+    cronjobs.iter().map(|cronjob| cronjob.key.clone()).collect()
+}
+
+/// One line with a command for each group of `cronjobs` that can be named together. `command` gets their names, and the
+/// flags that they share.
+fn command_line(cronjobs: &[Selected], command: impl Fn(&str, &str) -> String) -> String {
+    let are_siblings =
+        |one: &Selected, other: &Selected| one.api_flag == other.api_flag && one.key.namespace == other.key.namespace;
+    let of_group = |siblings: &[Selected]| {
+        let names = Vec::from_iter(siblings.iter().map(|cronjob| &*cronjob.key.name)).join(" ");
+        command(&names, &format!("-n {}{}", siblings[0].key.namespace, siblings[0].api_flag))
     };
-    let are_siblings = |one: &MemberId, other: &MemberId| one.0 == other.0 && one.1.namespace == other.1.namespace;
-    let line = |count: usize| Vec::from_iter(lapsed[..count].chunk_by(are_siblings).map(command)).join("; ");
-    let fitting = most_that_fit(lapsed.len(), line);
+    Vec::from_iter(cronjobs.chunk_by(are_siblings).map(of_group)).join("; ")
+}
+
+/// One command line that repairs `lapsed`, or as many as fit. `--all` would include other teams' CronJobs.
+fn repair_step(repair: &str, lapsed: &[Selected]) -> String {
+    let line = |count| command_line(&lapsed[..count], |names, flags| format!("kubectl cron {repair} {names} {flags}"));
+    let fitting = most_that_fit(lapsed.len(), MAX_COMMANDS_BYTES, line);
     let line = code_span(&line(fitting), MAX_COMMANDS_BYTES);
     if fitting == lapsed.len() {
         return format!("Next: {line}");
@@ -275,22 +301,18 @@ fn repair_step(repair: &str, lapsed: &[MemberId]) -> String {
     )
 }
 
-/// One command line that runs the sorted `broken` again, or as many as fit. `--like` is only for the rest, because it
-/// needs the logs of Pods that may be gone.
-fn rerun_step(broken: &[ObjectKey], since: &str, max_bytes: usize) -> String {
-    let command = |siblings: &[ObjectKey]| {
-        let names = Vec::from_iter(siblings.iter().map(|cronjob| &*cronjob.name)).join(" ");
-        format!("kubectl cron trigger --failed -n {} {names}", siblings[0].namespace)
-    };
-    let are_siblings = |one: &ObjectKey, other: &ObjectKey| one.namespace == other.namespace;
-    let line = |count: usize| Vec::from_iter(broken[..count].chunk_by(are_siblings).map(command)).join("; ");
+/// One command line that runs `broken` again, or as many as fit. `--like` is only for the rest, because it needs the
+/// logs of Pods that may be gone.
+fn rerun_step(broken: &[Selected], since: &str, max_bytes: usize) -> String {
+    let line =
+        |count| command_line(&broken[..count], |names, flags| format!("kubectl cron trigger --failed {flags} {names}"));
     let step = |count: usize| {
-        let (line, rest) = (code_span(&line(count), MAX_COMMANDS_BYTES), &broken[count..]);
-        let Some(scope) = scope_of(rest) else { return format!("Run them again: {line}") };
+        let (line, rest) = (code_span(&line(count), MAX_COMMANDS_BYTES), keys(&broken[count..]));
+        let Some(scope) = scope_of(&rest) else { return format!("Run them again: {line}") };
         let like = format!("kubectl cron trigger --failed {scope} --like {} --since {since}", rest[0]);
         format!("Run {count} of them again: {line}\nFor the rest: {}", code_span(&like, MAX_COMMANDS_BYTES))
     };
-    let mut count = most_that_fit(broken.len(), line);
+    let mut count = most_that_fit(broken.len(), MAX_COMMANDS_BYTES, line);
     while count > 1 && step(count).len() > max_bytes {
         count -= 1;
     }
@@ -298,14 +320,21 @@ fn rerun_step(broken: &[ObjectKey], since: &str, max_bytes: usize) -> String {
 }
 
 /// Names the CronJobs that have outstanding times. `explain` knows whether it is safe to repeat those.
-fn outstanding_step(incomplete: &[ObjectKey]) -> String {
-    let command = code_span("kubectl cron explain NAME -n NAMESPACE", 100);
-    format!("To see the outstanding times of {}, and how to run them: {command}", names(incomplete))
+fn outstanding_step(incomplete: &[Selected]) -> String {
+    let explain =
+        |it: &Selected| format!("kubectl cron explain {} -n {}{}", it.key.name, it.key.namespace, it.api_flag);
+    let line = |count| Vec::from_iter(incomplete[..count].iter().map(explain)).join("; ");
+    let fitting = most_that_fit(incomplete.len(), MAX_NAMES_BYTES, line);
+    let step =
+        format!("To see outstanding times, and how to run them: {}", code_span(&line(fitting), MAX_COMMANDS_BYTES));
+    let rest = keys(&incomplete[fitting..]);
+    let Some(scope) = scope_of(&rest) else { return step };
+    format!("{step}\n{} more: {}", rest.len(), code_span(&format!("kubectl cron list {scope} --unhealthy"), 200))
 }
 
 /// For how many of `total` CronJobs the command `line` is short enough. It is at least one.
-fn most_that_fit(total: usize, line: impl Fn(usize) -> String) -> usize {
-    (1..=total).take_while(|count| line(*count).len() <= MAX_COMMANDS_BYTES).last().unwrap_or(1)
+fn most_that_fit(total: usize, max_bytes: usize, line: impl Fn(usize) -> String) -> usize {
+    (1..=total).take_while(|count| line(*count).len() <= max_bytes).last().unwrap_or(1)
 }
 
 /// The flag that selects the namespaces of `cronjobs`, or `None` if there are none.

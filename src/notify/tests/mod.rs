@@ -15,6 +15,7 @@ mod outbreaks;
 mod outdated;
 mod queues;
 mod real_alertmanager;
+mod rejected;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -67,6 +68,8 @@ struct FakeTransport {
     clock: Clock,
     reply: Mutex<Script>,
     attempts: Mutex<Vec<SentRequest>>,
+    /// Stands for the URL of all receivers.
+    url: AtomicUsize,
 }
 
 /// A request that the fake transport has received.
@@ -98,6 +101,10 @@ impl Transport for FakeTransport {
             None => Box::pin(std::future::pending()),
         }
     }
+
+    fn address_hash(&self, _receiver: &str) -> BoxFuture<'_, Option<u64>> {
+        Box::pin(std::future::ready(Some(self.url.load(Ordering::Relaxed) as u64)))
+    }
 }
 
 /// The test fixture: a running notifier with its clock, metrics and fake transport.
@@ -126,6 +133,7 @@ impl Rig {
             clock: clock.clone(),
             reply: Mutex::new(Box::new(|_| status(200))),
             attempts: Mutex::default(),
+            url: AtomicUsize::default(),
         };
         let (fake, registry, stop) = (Arc::new(fake), Registry::new(), CancellationToken::new());
         let notifier = notifier(clock.clone(), Arc::clone(&fake));
@@ -164,6 +172,8 @@ impl Rig {
             cronjob: ObjectKey::new(namespace, name),
             uid: format!("uid-{namespace}-{name}").into(),
             scheduled_time: start(),
+            utc_offset_s: 0,
+            api_flag: "",
             time: self.clock.wall(),
             request: None,
             job: Some(JobSpan {

@@ -87,6 +87,36 @@ async fn a_receiver_that_accepts_nothing_for_five_minutes_is_reported_and_keeps_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rejected_alert_is_announced_once_the_receiver_works_even_by_the_next_leader() {
+    for has_failover in [false, true] {
+        let mut scene = with_team(|minute| Some(if minute < 30 { 404 } else { 200 })).await;
+        scene.until("08:20:00").await;
+        if has_failover {
+            let mut config = config(&TYPES);
+            let team = json!({"name": "team", "type": "slack", "urlFile": "unused"});
+            config["receivers"].as_array_mut().unwrap().push(team);
+            scene.restart(config).await;
+        }
+        scene.until("08:50:00").await;
+        let posts = scene.bodies("team");
+        assert!(posts.len() == 1 && posts[0].to_string().contains("`default/c` *failed*"), "{posts:?}");
+        assert!(!json!(scene.bodies("slack")).to_string().contains("was dropped"));
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_incident_that_has_ended_while_its_alert_was_rejected_is_not_announced() {
+    let scene = with_team(|minute| Some(if minute < 30 { 404 } else { 200 })).await;
+    scene.until("08:10:00").await;
+    scene.run_by_hand("repair", "complete").await;
+    scene.until("08:50:00").await;
+    assert_eq!(scene.requests("team"), []);
+    assert!(scene.api.history(&scene.world)["unsent"].is_null());
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_time_of_a_rate_limit_does_not_count_as_failing() {
     let scene = with_team(|minute| match minute {
         0 | 20 => Some(503),

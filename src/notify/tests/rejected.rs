@@ -1,0 +1,91 @@
+//! What Slack is sent after it has rejected messages with a status that a user can correct.
+
+use super::*;
+
+fn rejecting(code: u16) -> Rig {
+    let rig = Rig::new(receivers(&["slack"]));
+    rig.reply(move |_| status(code));
+    rig
+}
+
+fn posts(rig: &Rig) -> String {
+    Vec::from_iter(rig.attempts().iter().filter(|it| it.accepted).map(|it| it.text("/text"))).join("\n")
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_open_incident_is_tried_slowly_and_announced_once_even_after_days() {
+    for code in [401, 403, 404, 410] {
+        let rig = rejecting(code);
+        rig.send("shop/report", 1, Failed);
+        sleep_secs(3 * 24 * 3600).await;
+        assert!((900..1200).contains(&rig.attempts().len()), "{}", rig.attempts().len());
+        assert_eq!((rig.counts("slack"), rig.callbacks()), ([0, 0, 1], 0));
+
+        rig.reply(|_| status(200));
+        sleep_secs(3600).await;
+        assert_eq!(posts(&rig).matches("`shop/report` *failed*").count(), 1);
+        assert_eq!((rig.counts("slack"), rig.callbacks()), ([1, 0, 0], 1));
+    }
+    let rig = rejecting(400);
+    rig.send("shop/report", 1, Failed);
+    sleep_secs(600).await;
+    assert_eq!((rig.attempts().len(), rig.counts("slack")), (1, [0, 1, 0]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_present_state_is_announced() {
+    let rig = Rig::new(receivers(&["slack"]));
+    rig.send("shop/known", 1, Failed);
+    sleep_secs(60).await;
+    rig.reply(|_| status(404));
+    let backlog = [
+        ("shop/known", Recovered),
+        ("shop/over", Failed),
+        ("shop/over", Recovered),
+        ("shop/open", Missed),
+        ("shop/open", Behind),
+        ("shop/open", Failed),
+    ];
+    for (run, (cronjob, kind)) in (2..).zip(backlog) {
+        rig.send(cronjob, run, kind);
+        sleep_secs(45).await;
+    }
+    rig.reply(|_| status(200));
+    sleep_secs(600).await;
+    let posts = posts(&rig);
+    for told in ["`shop/known` *recovered*", "`shop/open` *is behind*", "`shop/open` *failed*"] {
+        assert_eq!(posts.matches(told).count(), 1, "{told}: {posts}");
+    }
+    assert!(!posts.contains("shop/over") && !posts.contains("missed"), "{posts}");
+    assert_eq!((rig.counts("slack"), rig.callbacks()), ([4, 0, 0], 7));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_that_is_always_rejected_holds_up_no_other() {
+    let rig = Rig::new(receivers(&["slack"]));
+    rig.reply(|request| status(if request.body.contains("a/blocked") { 403 } else { 200 }));
+    for cronjob in ["a/blocked", "b/one", "c/two", "d/three"] {
+        rig.submit(Notification { cause: Some(cronjob.to_owned()), ..rig.event(cronjob, 1, Failed) });
+    }
+    sleep_secs(1800).await;
+    assert_eq!(rig.counts("slack"), [3, 0, 1]);
+
+    rig.send("e/later", 1, Failed);
+    sleep_secs(21).await;
+    assert!(posts(&rig).contains("e/later"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_url_is_tried_at_once() {
+    let rig = rejecting(404);
+    rig.send("shop/one", 1, Failed);
+    rig.send("shop/two", 1, Stuck);
+    sleep_secs(3600).await;
+    // Go to 30 seconds after the next retry, so that none is due for long.
+    let last_s = rig.attempts().last().unwrap().at_ms as u64 / 1000;
+    sleep_secs((last_s + 240 + 30).saturating_sub(3600)).await;
+    rig.reply(|_| status(200));
+    rig.fake.url.fetch_add(1, Ordering::Relaxed);
+    sleep_secs(6).await;
+    assert_eq!(rig.counts("slack"), [2, 0, 0]);
+}
