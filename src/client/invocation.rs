@@ -38,7 +38,15 @@ impl Invocation {
 impl CronJobRecord {
     /// The arguments that select this CronJob in a command of this program, such as `backup -n shop`.
     pub(crate) fn arguments(&self) -> String {
-        let api = if self.flavor == Flavor::Volcano { " --api volcano" } else { "" };
-        format!("{} -n {}{api}", self.key.name, self.key.namespace)
+        format!("{} -n {}{}", self.key.name, self.key.namespace, self.api_flag())
+    }
+
+    /// The flag `--api` with a space before it, or nothing if a command does not need it.
+    pub(crate) fn api_flag(&self) -> &'static str {
+        match self.flavor {
+            Flavor::Volcano => " --api volcano",
+            Flavor::Kubernetes if self.may_have_namesake => " --api kubernetes",
+            Flavor::Kubernetes => "",
+        }
     }
 }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::results::describe;
-use super::{Facts, HealthReason, Run, RunOutcome, RunsStopped};
+use super::{Facts, HealthReason, Run, RunOutcome, RunsStopped, text};
 use crate::model::{Health, IncidentCondition, Loss, NotificationKind, RunKey};
 use crate::plan::RunId;
 
@@ -32,14 +32,15 @@ impl Facts<'_> {
     /// `None` if no time is outstanding. Only this controller can repair them, so they count only while it is in charge.
     pub(super) fn incompleteness(&self, stop: &RunsStopped) -> Option<Incompleteness> {
         let last_loss = self.outstanding.last_loss().filter(|_| self.is_ours)?;
+        let times = text::outstanding(self.outstanding, self.zone);
         let (mut reason, was_missed) = match self.run_with_outstanding_time(last_loss) {
             Some(run) => {
-                let message = format!("{}. {}", self.outstanding, describe(run));
+                let message = format!("{times}. {}", describe(run));
                 (HealthReason::about(Health::Incomplete, message, run), run.outcome == RunOutcome::Skipped)
             }
             None => {
                 let newest = self.outstanding.newest()?;
-                let mut reason = HealthReason::new(Health::Incomplete, self.outstanding.to_string(), newest);
+                let mut reason = HealthReason::new(Health::Incomplete, times, newest);
                 if self.outstanding.may_contain(last_loss.run.at) {
                     reason.run = last_loss.run.clone();
                 }

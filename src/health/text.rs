@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 
-use crate::model::{Reason, SkipCause, WallTime};
+use crate::model::{Outstanding, Reason, SkipCause, WallTime, rfc3339};
 use crate::schedule::Zone;
 
 pub(crate) const NO_LEASE: &str = "No Lease of cronjob-controller was found. Unless it runs without leader election or \
@@ -46,6 +46,16 @@ pub(crate) fn time(at: WallTime, zone: Zone) -> String {
     } else {
         format!("{local} {sign}{:02}:{:02}", minutes / 60, minutes % 60)
     }
+}
+
+/// Formats a time in RFC 3339 with the offset of `zone`, which `--at`, `--from` and `--to` accept.
+pub(crate) fn timestamp(at: WallTime, zone: Zone) -> String {
+    rfc3339(at, zone.offset_s(at))
+}
+
+/// Names the times in `set`, in a sentence without its full stop.
+pub(crate) fn outstanding(set: &Outstanding, zone: Zone) -> String {
+    set.describe(|at| timestamp(at, zone))
 }
 
 /// Describes a Job that waits for the Job controller in its `spec.managedBy`.

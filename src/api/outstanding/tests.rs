@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::api::history::{decode_history, encode_history};
 use crate::model::{
     FinishedRun, History, JobResult, Loss, MAX_OUTSTANDING, Outstanding, Reason, Remainder, SkippedRuns, StoredHistory,
-    WallTime,
+    WallTime, timestamp,
 };
 
 fn minute(index: i64) -> WallTime {
@@ -165,14 +165,17 @@ fn the_largest_set_takes_less_than_6_kib() {
 
 #[test]
 fn a_message_names_the_oldest_times_and_counts_the_others() {
-    assert_eq!(set_of([0]).to_string(), "1 scheduled time is outstanding: 2026-03-01T00:00:00Z");
+    assert_eq!(set_of([0]).describe(timestamp), "1 scheduled time is outstanding: 2026-03-01T00:00:00Z");
     let mut many = set_of(0..7);
-    assert!(many.to_string().ends_with("T00:04:00Z, 2 more up to 2026-03-01T00:06:00Z"), "{many}");
+    assert!(many.describe(timestamp).ends_with("T00:04:00Z, 2 more up to 2026-03-01T00:06:00Z"), "{many:?}");
     many.add_unlisted(Remainder { first: minute(-60), last: minute(-30), count: 4 }, loss());
     let unlisted = "about 4 between 2026-02-28T23:00:00Z and 2026-02-28T23:30:00Z that are not listed";
-    assert!(many.to_string().starts_with("11 scheduled") && many.to_string().ends_with(&format!(", and {unlisted}")));
+    assert!(
+        many.describe(timestamp).starts_with("11 scheduled")
+            && many.describe(timestamp).ends_with(&format!(", and {unlisted}"))
+    );
     many.dismiss(&(minute(-45)..=minute(9)));
-    assert_eq!(many.to_string(), format!("4 scheduled times are outstanding: {unlisted}"));
+    assert_eq!(many.describe(timestamp), format!("4 scheduled times are outstanding: {unlisted}"));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::steps::Steps;
 use super::{Advisor, advise, suggest};
-use crate::model::{Policy, WallTime, timestamp};
+use crate::model::{Policy, WallTime};
 use crate::plan::{Budget, MAX_BACKFILL_RUNS, RequestKind, UserTime};
 use crate::query::{Advice, Run, RunBy, RunOutcome, RunSource, text};
 
@@ -404,7 +404,7 @@ impl Advisor<'_> {
     }
 
     fn backfill(&self, from: WallTime, to: WallTime) -> String {
-        let [from, to] = [from, to].map(timestamp);
+        let [from, to] = [from, to].map(|at| text::timestamp(at, self.analysis.zone));
         format!("{} --from {from} --to {to}", self.analysis.command("backfill"))
     }
 }

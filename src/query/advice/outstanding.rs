@@ -37,7 +37,7 @@ impl Advisor<'_> {
         } else {
             advise("Start no other run. Each of the listed times has one that is active or has yet to start.")
         };
-        own.text = format!("{set}. {}", own.text);
+        own.text = format!("{}. {}", text::outstanding(set, self.analysis.zone), own.text);
         advice.push(own);
         advice
     }
@@ -53,11 +53,8 @@ impl Advisor<'_> {
                 self.analysis.describe_doubt(at)
             )));
         }
-        let (them, their) = if self.analysis.outstanding.count() == 1 { ("it", "its") } else { ("them", "their") };
-        let text = format!(
-            "The command dismiss gives {them} up. To run {them} once the cause is fixed, with the --env of {their} \
-             backfill if there was any"
-        );
+        let them = if self.analysis.outstanding.count() == 1 { "it" } else { "them" };
+        let text = format!("The command dismiss gives {them} up. To run {them} once the cause is fixed");
         Some(suggest(text, self.analysis.backfill_failed()))
     }
 

@@ -128,7 +128,7 @@ pub(crate) struct Analysis<'a> {
     pub(in crate::query) local: Zone,
     pub(crate) now: WallTime,
     /// The time zone of this CronJob.
-    pub(in crate::query) zone: Zone,
+    pub(crate) zone: Zone,
     /// The scheduled times. Only those after the newest of the `recorded` runs count as pending.
     pub(crate) pending_runs: Result<PendingRuns, InvalidSchedule>,
     /// The scheduled time of the run that would start now.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::backlog::shifted;
 use super::{Attendance, Settings, TOLERATED_DELAY};
-use crate::model::{CronJobSelector, Job, NotificationRoute, ObjectKey, ObjectReference, Role, Uid, WallTime};
+use crate::model::{CronJobSelector, Job, NotificationRoute, ObjectKey, ObjectReference, Role, Uid, WallTime, rfc3339};
 use crate::plan::{Calendar, CronJobObject, Mistake, Plan, RunId, RunRequest, stable_hash};
 use crate::reconcile::cache::JobCache;
 use crate::reconcile::edits::Edit;
@@ -156,6 +156,12 @@ impl<'a> Inputs<'a> {
     /// If there was no leader at the scheduled time `at`, when that outage began.
     pub(super) fn no_leader_since(&self, at: WallTime) -> Option<WallTime> {
         self.failover?.no_leader_since(at)
+    }
+
+    /// Formats a scheduled time for an event, in the CronJob's time zone.
+    pub(super) fn local_time(&self, at: WallTime) -> String {
+        let zone = self.plan.pending_runs().map_or(self.local, |pending_runs| pending_runs.zone());
+        rfc3339(at, zone.offset_s(at))
     }
 
     pub(super) fn job_key(&self, run: &RunId) -> ObjectKey {

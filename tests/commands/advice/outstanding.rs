@@ -3,7 +3,7 @@
 use cronjob_controller::model::WallTime;
 use serde_json::{Value, json};
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Fault};
 use super::rows::{MissedRuns, Mode};
 use super::user::User;
 use crate::dashboard::served::{Served, assert_shows, between};
@@ -17,7 +17,7 @@ fn timestamp(day: u32) -> String {
     format!("2026-01-{day:02}T02:00:00Z")
 }
 
-fn days(days: impl IntoIterator<Item = u32>) -> Vec<WallTime> {
+pub(super) fn days(days: impl IntoIterator<Item = u32>) -> Vec<WallTime> {
     days.into_iter().map(|day| timestamp(day).parse().unwrap()).collect()
 }
 
@@ -30,7 +30,7 @@ pub(super) fn adopted(name: &str, schedule: &str) -> Value {
     }})
 }
 
-async fn with_daily_cronjob() -> User {
+pub(super) async fn with_daily_cronjob() -> User {
     let mut cluster = Cluster::with_cronjobs(Mode::Adopted, MissedRuns::Latest, [adopted("task", "0 2 * * *")]).await;
     cluster.pass(10).await;
     User::new(cluster)
@@ -74,14 +74,18 @@ async fn succeeded(user: &mut User) -> Vec<WallTime> {
     user.cluster.successes_of("task").iter().map(|success| success.time).collect()
 }
 
-/// The card "Outstanding times" on the dashboard, if the CronJob's page has it.
-async fn card(user: &User) -> Option<String> {
+/// A page of the dashboard.
+async fn page(user: &User, path: &'static str) -> String {
     let kubeconfig = user.cluster.kubeconfig().to_owned();
-    let read =
-        async move { Served::start(&kubeconfig, &[]).synced().await.get("/cronjobs/batch/default/task", 200).await };
+    let read = async move { Served::start(&kubeconfig, &[]).synced().await.get(path, 200).await };
     // The requests need real time.
     let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let page = tokio::task::spawn_blocking(move || runtime().block_on(read)).await.unwrap();
+    tokio::task::spawn_blocking(move || runtime().block_on(read)).await.unwrap()
+}
+
+/// The card "Outstanding times" on the dashboard, if the CronJob's page has it.
+async fn card(user: &User) -> Option<String> {
+    let page = page(user, "/cronjobs/batch/default/task").await;
     between(&page, "<section id=\"outstanding\"", "</section>").pop()
 }
 
@@ -295,4 +299,23 @@ async fn trigger_failed_starts_nothing_and_names_the_command() {
     user.cluster.pass_until_idle().await;
     assert_eq!(user.cluster.successes().len(), 0);
     user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failing_cronjob_in_tokyo_shows_its_outstanding_time_as_dismiss_takes_it() {
+    let mut cronjob = adopted("task", "0 2 * * *");
+    cronjob["spec"]["timeZone"] = "Asia/Tokyo".into();
+    let mut user = User::new(Cluster::with_cronjobs(Mode::Adopted, MissedRuns::Latest, [cronjob]).await);
+    user.cluster.pass(10).await;
+    user.cluster.set_fault(Fault::Exits).await;
+    let named = "1 scheduled time is outstanding: 2026-01-03T02:00:00+09:00";
+    assert_shows(&user.expect(1, "backfill task --from 2026-01-03 --to 2026-01-03 --wait").await, &[named]);
+    user.cluster.patch(json!({"spec": {"schedule": "0 2,17 * * *"}})).await;
+    user.cluster.pass_until("08:02:00").await;
+    assert_shows(&user.expect(0, "explain task").await, &["Failing", named]);
+    assert_shows(&user.expect(0, "history task").await, &[named]);
+    assert_shows(&page(&user, "/?health=incomplete").await, &["<b>task</b>", ">Failing<", "1 outstanding"]);
+
+    user.expect(0, "dismiss task --from 2026-01-03 --to 2026-01-03").await;
+    assert_eq!(outstanding(&mut user).await, days([]));
 }

@@ -45,8 +45,9 @@ impl Sources for Shared {
         let run_by_us = jobs.iter().filter(|job| job.finish.is_none() && self.runs_job(job));
         evidence.jobs_run_by_us = Some(run_by_us.map(|job| job.uid.clone()).collect());
         let (controller, neighbours) = (self.role(&cronjob).into(), self.neighbours(&cronjob));
-        let cronjob = Arc::new(CronJobRecord::of(self.settings.flavor, cronjob, controller));
-        (CronJobSnapshot { cronjob, jobs: Some(jobs), calendar, leader: None, neighbours }, evidence)
+        let mut cronjob = CronJobRecord::of(self.settings.flavor, cronjob, controller);
+        cronjob.may_have_namesake = self.table.is_in_both_apis(&cronjob.key);
+        (CronJobSnapshot { cronjob: Arc::new(cronjob), jobs: Some(jobs), calendar, leader: None, neighbours }, evidence)
     }
 
     fn watch(&self, cronjob: &Uid) -> Option<Watch> {

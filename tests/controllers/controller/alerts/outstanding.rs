@@ -104,10 +104,9 @@ async fn a_dismissal_acts_once_and_chat_is_told_when_the_last_time_goes() {
     let events = scene.events();
     scene.request("some", "dismiss 2026-02-01..2026-02-09").await;
     scene.expect("08:12:00", "Incomplete").await;
-    assert_eq!(scene.outstanding().await, BAD_DAYS[2..]);
+    assert_eq!((scene.outstanding().await, scene.pings().pop()), (vec![BAD_DAYS[2].to_owned()], Some("down")));
     scene.request("all", &format!("dismiss {ALL_DAYS}")).await;
-    scene.until("08:15:00").await;
-    assert_eq!((scene.listed().await["health"].take(), scene.alerts()), (json!("Healthy"), vec![]));
+    scene.expect("08:15:00", "Healthy").await;
     assert_eq!(scene.chat(), ["failed", "failed", DISMISSED]);
     assert_eq!((scene.events(), scene.unfinished_times().await), (events, vec![]));
 
@@ -115,6 +114,56 @@ async fn a_dismissal_acts_once_and_chat_is_told_when_the_last_time_goes() {
     scene.backfill("later", &day(3), Jobs::Kept, |_| true).await;
     scene.expect("08:20:00", "Incomplete").await;
     assert_eq!(scene.chat().last().unwrap(), "failed");
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dismissal_leaves_the_check_down_while_an_incident_is_open() {
+    let scene = Scene::after_run(every_time(DAILY, json!({})), "Failed").await;
+    scene.until("08:05:00").await;
+    scene.request("all", "dismiss 2026-01-01..2026-12-31").await;
+    scene.expect("08:10:00", "Failing").await;
+    assert_eq!((scene.outstanding().await, scene.pings().contains(&"up")), (vec![], false));
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn messages_name_times_in_the_cronjobs_zone_and_fields_stay_in_utc() {
+    let scene = Scene::after_run(every_time("0 17 * * *", json!({"timeZone": "Asia/Tokyo"})), "Failed").await;
+    scene.expect("08:05:00", "Failing").await;
+    let (local, utc) = (today("17:00:00").replace('Z', "+09:00"), today("08:00:00"));
+    let post = scene.last_post();
+    for label in ["Scheduled time:", "outstanding:", "--at"] {
+        assert!(post.contains(&format!("{label} {local}")), "{post}");
+    }
+    let ping = scene.requests("healthchecks").pop().unwrap().body;
+    assert!(ping.contains(&local) && !ping.contains(&utc), "{ping}");
+    assert_eq!(scene.bodies("cloudevents")[0]["data"]["scheduledTime"], utc);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_notification_names_the_api_if_both_have_a_cronjob_of_that_name() {
+    let scene = Scene::new(Mode::Adopted, BATCH, failing(BATCH, DAILY)).await;
+    scene.world.create(&APIS[1].cronjob("0 20 * * *", "5s", json!({}))).await;
+    scene.until("08:01:00").await;
+    assert!(scene.last_post().contains("explain c -n default --api kubernetes"), "{}", scene.last_post());
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_run_of_a_new_cronjob_is_not_stuck_for_waiting_seconds_behind_a_backfill() {
+    let scene = Scene::without_jobs(Mode::Adopted, BATCH, daily(json!({"concurrencyPolicy": "Forbid"}))).await;
+    scene.request("old", "2026-02-01..2026-02-02").await;
+    let finish_active = async || scene.world.finish("default", &scene.unfinished_jobs().await[0].0, "Complete").await;
+    finish_active().await;
+    scene.until("08:00:40").await;
+    assert_eq!(scene.unfinished_times().await, ["2026-02-02T08:00:00Z"]);
+    finish_active().await;
+    scene.until("08:01:00").await;
+    finish_active().await;
+    scene.until("08:05:00").await;
+    assert_eq!((scene.chat(), scene.bodies("alertmanager")), Default::default());
     scene.end().await;
 }
 
