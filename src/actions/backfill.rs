@@ -130,7 +130,7 @@ impl Target<'_> {
     /// Warns of times in `range` that no command can name one by one. `advice` says what to do about them.
     fn warn_of_unlisted(&self, set: &Outstanding, range: &RangeInclusive<WallTime>, advice: &str) {
         if let Some(rest) = set.remainder().filter(|rest| rest.first <= *range.end() && *range.start() <= rest.last) {
-            let rest = rest.describe(|at| self.time(at));
+            let rest = rest.describe(|at| text::timestamp(at, self.snapshot.zone(self.as_of)));
             self.warn(&format!("some outstanding times are not listed: {rest}. {advice}"));
         }
     }
@@ -240,7 +240,8 @@ pub(crate) async fn dismiss(target: &mut Target<'_>, range: RangeInclusive<WallT
         await_dismissal(target, &times).await?;
     }
     let listed = target.describe_times(&times, "outstanding time");
-    target.announce(&match unlisted.map(|rest| rest.describe(|at| target.time(at))) {
+    let zone = target.snapshot.zone(target.as_of);
+    target.announce(&match unlisted.map(|rest| rest.describe(|at| text::timestamp(at, zone))) {
         None => format!("dismissed: {listed}"),
         Some(rest) if times.is_empty() => format!("dismissed: {rest}"),
         Some(rest) => format!("dismissed: {listed}, and {rest}"),

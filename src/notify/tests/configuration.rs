@@ -1,6 +1,7 @@
 //! Tests of the validation of the `notifications` section, and of which receivers and kinds a CronJob is routed to.
 
 use super::*;
+use crate::model::NotificationKind::Dismissed;
 
 /// What a CronJob's `notify` (`names`) and `notify-on` (`kinds`) annotations are parsed into.
 fn subscription(names: Option<&[&str]>, kinds: Option<&[NotificationKind]>) -> Subscription {
@@ -90,10 +91,13 @@ async fn the_type_and_the_subscription_decide_the_kinds() {
     assert_eq!(kinds("cloudevents", None), [changes, changes, &[]]);
     assert_eq!(kinds("slack", Some(&[Succeeded])), [&[Succeeded][..], &[Recovered], &[]]);
     assert_eq!(kinds("alertmanager", Some(&[Failed, Skipped])), [&[][..], &[], &[Failed]]);
-    assert_eq!(kinds("healthchecks", None), [&[changes, &[Succeeded, Skipped]].concat()[..], changes, &[]]);
+    assert_eq!(
+        kinds("healthchecks", None),
+        [&[changes, &[Succeeded, Skipped]].concat()[..], &[changes, &[Dismissed]].concat(), &[]]
+    );
     assert_eq!(
         kinds("healthchecks", Some(&[Failed])),
-        [&[Failed, Recovered, Succeeded, Skipped][..], &[Failed, Recovered], &[]]
+        [&[Failed, Recovered, Succeeded, Skipped][..], &[Failed, Recovered, Dismissed], &[]]
     );
     assert_eq!(kinds("archive", Some(&[Failed])), [all, changes, &[]]);
     assert!(

@@ -75,6 +75,6 @@ async fn the_namespaces_beyond_the_limit_are_counted_in_list_and_in_the_dashboar
 
     let served = cluster.dashboard(&["-A"]).synced().await;
     assert_eq!(served.until("/", 200, "Causes may be missing.").await.matches(NOTE).count(), 1);
-    // One list of events in each namespace, and one of Pods in `shop`.
-    assert_shows(&served.get("/", 200).await, &["Pods and events are read every 1m40s"]);
+    // One list of events in each namespace, and those of Pods in `shop`, for the causes and for the logs.
+    served.until("/", 200, "Pods and events are read every 1m41s").await;
 }

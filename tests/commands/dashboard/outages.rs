@@ -80,6 +80,8 @@ async fn after_a_short_loss_of_the_connections_the_changes_arrive_or_the_page_is
     let network = Network::to(&cluster.address).await;
     let served = cluster.dashboard(&["-A", &format!("--server=http://127.0.0.1:{}", network.port)]).synced().await;
     for (name, resets) in [("with-resets", true), ("without-resets", false)] {
+        // Over HTTP/1.1, a watch that has just opened may have taken the probe's connection. Let it open another.
+        tokio::time::sleep(Duration::from_secs(5)).await;
         network.drop_traffic();
         cluster.add("shop", name, json!({})).await;
         network.restore(resets);

@@ -161,7 +161,8 @@ async fn the_way_back_to_the_overview_keeps_its_filters_and_its_zone() {
     let query = "q=disk&namespace=shop&tz=Asia%2FTokyo&health=failing&sort=-name";
     let home = format!("href=\"{}/?{}\">All CronJobs", served.root, query.replace('&', "&#38;"));
     let last_link = |page: &str| between(page, "data-row href=\"", "\"").pop().unwrap().replace("&#38;", "&");
-    let page = served.get(&last_link(&served.get(&format!("/?{query}"), 200).await), 200).await;
+    let link = last_link(&served.get(&format!("/?{query}"), 200).await);
+    let page = served.get(link.strip_prefix(&served.root).unwrap(), 200).await;
     assert_shows(&page, &[&home]);
     assert_shows(&served.get(&format!("/cronjobs/batch/shop/backup{}", last_link(&page)), 200).await, &[&home]);
     assert_shows(&served.get(&format!("/cronjobs/batch/shop/gone?{query}"), 404).await, &[&home]);

@@ -99,6 +99,8 @@ test("after a short loss of the connections, the page does not stay Connected wi
   const network = await proxy(t, setup.api);
   const page = await open(t, `${(await serve(t, { flags: network.flags })).url}?q=batch-43`);
   await page.locator("table").waitFor();
+  // Over HTTP/1.1, a watch that has just opened may have taken the probe's connection. Let it open another.
+  for (let update = 0; update < 3; update++) await page.waitForResponse(/batch-43/);
   network.drop();
   await suspend("batch-43");
   network.restore();
