@@ -73,7 +73,7 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
         output::print_legend(runs.iter());
     }
     if let Some(OutstandingTimes(set)) = outstanding {
-        terminal::note(format!("{}.", text::outstanding(&set, zone)));
+        terminal::note(format!("{}.", text::outstanding(set, zone)));
     }
     past.iter().for_each(print_days);
     notes.iter().for_each(terminal::note);
