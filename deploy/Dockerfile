@@ -16,6 +16,7 @@ RUN if [ "$BUILDARCH" != "$TARGETARCH" ]; then \
       && apt-get update && apt-get install -y --no-install-recommends $packages && rm -rf /var/lib/apt/lists/*; \
     fi
 COPY *.toml Cargo.lock build.rs ./
+COPY .cargo .cargo
 COPY src src
 COPY benches benches
 COPY tests tests
