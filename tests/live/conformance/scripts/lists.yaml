@@ -41,8 +41,9 @@
   call: GET <core>/configmaps?limit=1&resourceVersion=<rv_b>
 - name: a page of a version that is not older
   call: GET <core>/configmaps?limit=1&resourceVersion=<rv_b>&resourceVersionMatch=NotOlderThan
+# It decodes to `xyz`. Versions of Go differ in how they quote a byte that is not ASCII.
 - name: a token that is none
-  call: GET <core>/configmaps?limit=2&continue=nonsense
+  call: GET <core>/configmaps?limit=2&continue=eHl6
 - name: a limit that is no number
   call: GET <core>/configmaps?limit=many
 - name: a negative limit
