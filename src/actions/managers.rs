@@ -39,7 +39,7 @@ pub(crate) struct ManagerRestoration<'a> {
     /// The name of the command, for the advice to repeat it.
     pub(crate) command: &'static str,
     pub(crate) fields: &'a [FieldPath],
-    /// The zone of the CronJobs that have no `spec.timeZone`.
+    /// The assumed zone of the CronJobs that have no `spec.timeZone`.
     pub(crate) default_zone: Zone,
 }
 
@@ -68,8 +68,8 @@ impl ManagerRestoration<'_> {
             match result.context("cannot give its fields back to their managers; repeat the command") {
                 Ok(true) => {}
                 Ok(false) => self.report.warning(format!(
-                    "{cronjob}: its controller has not recorded the run that is due, and a write now could make it lose \
-                     the Job. So the field managers are not restored yet. Another {command} restores them"
+                    "{cronjob}: a run may be due that its controller has not recorded, and a write now could make it \
+                     lose the Job. So the field managers are not restored yet. Another {command} restores them"
                 )),
                 Err(error) => self.report.error(format!("{cronjob}: {error:#}")),
             }
@@ -84,9 +84,11 @@ impl ManagerRestoration<'_> {
         let Timing { clock, skew, deadline } = timing;
         let ChangedCronJob { cronjob, jobs } = changed;
         let must_wait = |live: &CronJobRecord| {
-            let settings = Settings { flavor: live.flavor, local_zone: self.default_zone };
             let now = clock.wall() + *skew;
-            live.controller != RunBy::Ours && has_unrecorded_run(settings, live, jobs, now, now + SOON)
+            let is_due_in = |local_zone| {
+                has_unrecorded_run(Settings { flavor: live.flavor, local_zone }, live, jobs, now, now + SOON)
+            };
+            live.controller != RunBy::Ours && live.possible_zones(self.default_zone).into_iter().any(is_due_in)
         };
         // The patch is conditional on the version of the CronJob that is checked here.
         let make_patch =

@@ -4,6 +4,8 @@
 //!
 //! With a named zone, the two may still have different data about it. That only adds a note to the explanation.
 
+use std::ops::RangeInclusive;
+
 use chrono::TimeDelta;
 
 use super::analysis::Analysis;
@@ -15,6 +17,9 @@ use crate::schedule::{TZDB_VERSION, Zone};
 
 /// No two time zones differ by more than this.
 const LARGEST_DIFFERENCE: TimeDelta = TimeDelta::hours(26);
+/// The offsets that time zones have today are multiples of a quarter of an hour in this range.
+const OFFSETS_S: RangeInclusive<i32> = -12 * 3600..=14 * 3600;
+const OFFSET_STEP_S: usize = 900;
 
 /// Whether a run that was scheduled `at` that time shows that its controller has other `times` than we have. A run
 /// from before the schedule was `edited` shows nothing, and the times of an `@every` schedule depend on no zone.
@@ -55,6 +60,20 @@ impl CronJobRecord {
             rfc3339(last_run, 0),
             local.name()
         ))
+    }
+
+    /// The zones in which another controller may read the schedule: `local`, and if its last run contradicts that, the
+    /// offsets that would explain the run.
+    pub(crate) fn possible_zones(&self, local: Zone) -> Vec<Zone> {
+        let mut zones = vec![local];
+        if let Some(last_run) = self.status.last_schedule_time
+            && self.zone_obstacle(local).is_some()
+        {
+            let cronjob = self.without_policy();
+            let explains = |zone: &Zone| times_of(&cronjob, *zone).is_ok_and(|times| includes(&times, *zone, last_run));
+            zones.extend(OFFSETS_S.step_by(OFFSET_STEP_S).map(Zone::fixed).filter(explains));
+        }
+        zones
     }
 
     /// Whether the run history shows an edit of the schedule since `last_run`. The time of a field manager shows none,

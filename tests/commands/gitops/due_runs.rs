@@ -67,3 +67,15 @@ async fn while_the_run_is_not_recorded_the_managers_are_left_to_the_next_command
         assert!(managers_of(&plane, command, field).contains(&json!("helm")), "{output}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
+async fn a_run_is_awaited_in_the_zone_that_the_last_run_shows() {
+    let plane = ControlPlane::start(Options::default()).await;
+    for (command, before, _) in COMMANDS {
+        create_due(&plane, command);
+        plane.ctl(&format!("patch cronjob {command} -p {}", json!({"spec": {"timeZone": null}})));
+        plane.command(0, &format!("{before} {command}"));
+        assert_shows(&plane.command(0, &format!("{command} {command}")), &["not restored yet"]);
+    }
+}
