@@ -24,6 +24,8 @@ static POLICY_LIST: Pattern = Pattern::new(r"the\x20following\x20policies :? \s+
 static POLICY_NAME: Pattern = Pattern::new(r"^ (?:\x20\x20)? ([\w./-]+ (?: :\x20 [\w.-]+ )?) : (?:\x20|$)");
 /// The digest of an image, which looks like a password or a token.
 static DIGEST: Pattern = Pattern::new(r"(?: @ | \b ) sha(?:256|384|512) : [\da-f]{64,128} \b");
+/// The password in a quoted name such as `"user:password@host/path"`. It may have any character, also a slash.
+static PASSWORD_IN_NAME: Pattern = Pattern::new(r#"["'] (?: \w+:// )? [^\s"':/]* : ([^\s"']+) @ [\w.:-]+ /"#);
 /// A URL, or a user with a password.
 static MAY_HAVE_CREDENTIALS: Pattern = Pattern::new(r":// | : .* @");
 
@@ -33,6 +35,7 @@ impl Mask {
     pub(crate) fn apply_to_message(&self, message: &str, shown_bytes: usize, variables: &[Box<str>]) -> String {
         let searched = without_names(message);
         let mut ranges = secret_ranges(&searched, variables);
+        ranges.extend(passwords_in_names(&searched));
         ranges.extend(self.matches(message));
         if let Some(folds) = Omissions::folds(message) {
             ranges.extend(folds.search(&searched, |unfolded| secret_ranges(unfolded, variables)));
@@ -59,6 +62,7 @@ impl Mask {
             let mut ranges: Vec<_> = assigned.map(|value| value.range).collect();
             ranges.extend(rules::secrets(searched));
             ranges.extend(rules::url_parts(searched));
+            ranges.extend(passwords_in_names(searched));
             ranges
         });
         ranges.extend(self.matches(stored));
@@ -78,6 +82,11 @@ fn without_names(message: &str) -> String {
         }
     }
     blanked
+}
+
+fn passwords_in_names(message: &str) -> impl Iterator<Item = Range<usize>> {
+    // In a URL without a password, the colon is that of the scheme.
+    PASSWORD_IN_NAME.groups(message).filter(|password| !message[password.clone()].starts_with("//"))
 }
 
 fn policy_names(message: &str) -> Vec<Range<usize>> {
