@@ -15,7 +15,7 @@ const REPEAT_AFTER: TimeDelta = TimeDelta::hours(1);
 /// Healthchecks may ignore further pings of one check within [`PING_WINDOW`].
 const MAX_PINGS: usize = 5;
 const PING_WINDOW: Duration = Duration::from_secs(60);
-const REMEMBERED_CRONJOBS: NonZeroUsize = NonZeroUsize::new(CAPACITY).unwrap();
+pub(super) const REMEMBERED_CRONJOBS: NonZeroUsize = NonZeroUsize::new(CAPACITY).unwrap();
 
 /// The times of each check's pings within [`PING_WINDOW`], oldest first.
 pub(super) struct PingLimit(LruCache<(Flavor, ObjectKey), Vec<Instant>>);

@@ -168,11 +168,13 @@ pub(crate) struct Alerts<'a> {
     pub(crate) inherited: &'a [Alert],
     /// Whether the notification of a recovery or a dismissal follows. It waits for the history to be written, and alerts do not.
     pub(crate) has_recovered: bool,
+    /// Whether it has a problem that has not ended, or outstanding times. A suspension silences their alerts.
+    pub(crate) has_incident: bool,
 }
 
 impl<'a> Alerts<'a> {
     pub(crate) fn none(cronjob: (Flavor, &'a ObjectKey)) -> Self {
-        Self { cronjob, firing: &[], inherited: &[], has_recovered: false }
+        Self { cronjob, firing: &[], inherited: &[], has_recovered: false, has_incident: false }
     }
 }
 

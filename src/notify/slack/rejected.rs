@@ -7,12 +7,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lru::LruCache;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::time::Instant;
 
 use super::outbreak::{MemberId, id_of};
 use super::replaces;
 use crate::model::{Notification, WallTime};
+use crate::notify::limits::REMEMBERED_CRONJOBS;
 use crate::notify::protocol::{Alerts, DEFAULT_LIFETIME};
 use crate::notify::queue::{CAPACITY, Queue};
 
@@ -20,9 +22,8 @@ const FIRST_RETRY: Duration = Duration::from_secs(60);
 /// The alert rule `CronJobNotificationsFailing` needs an error every five minutes.
 const LONGEST_RETRY: Duration = Duration::from_secs(240);
 
-#[derive(Default)]
 pub(super) struct Rejected {
-    /// An empty list means that the CronJob's problem has ended before Slack was told of it.
+    /// An empty list means that the CronJob's problem has ended while it was kept.
     by_cronjob: FxHashMap<MemberId, Vec<Arc<Notification>>>,
     /// The keys of `by_cronjob`, in the order in which they are tried again.
     order: VecDeque<MemberId>,
@@ -30,6 +31,8 @@ pub(super) struct Rejected {
     count: usize,
     /// Those that need not be sent any more, and have yet to be settled.
     obsolete: Vec<Arc<Notification>>,
+    /// The CronJobs of whose problem Slack has been told, and not yet of its end.
+    told: LruCache<MemberId, ()>,
     retry: Option<Retry>,
     /// Whether the message in flight is a retry.
     is_retrying: bool,
@@ -49,6 +52,18 @@ fn is_open(notification: &Notification) -> bool {
 }
 
 impl Rejected {
+    pub(super) fn new() -> Self {
+        Self {
+            by_cronjob: FxHashMap::default(),
+            order: VecDeque::new(),
+            count: 0,
+            obsolete: Vec::new(),
+            told: LruCache::sparse(REMEMBERED_CRONJOBS),
+            retry: None,
+            is_retrying: false,
+        }
+    }
+
     pub(super) fn len(&self) -> usize {
         self.count + self.obsolete.len()
     }
@@ -80,7 +95,8 @@ impl Rejected {
 
     fn keep(&mut self, notification: &Arc<Notification>) {
         let id = id_of(notification);
-        let is_untold = self.by_cronjob.contains_key(&id);
+        let was_kept = self.by_cronjob.contains_key(&id);
+        let is_untold = was_kept && !self.told.contains(&id);
         let replaced = self.discard(&id, |old| replaces(notification.kind, old.kind));
         if is_untold && !is_open(notification) {
             return self.obsolete.push(notification.clone());
@@ -89,7 +105,7 @@ impl Rejected {
         if notification.is_follow_up && replaced > 0 {
             Arc::make_mut(&mut notification).is_follow_up = false;
         }
-        if !is_untold {
+        if !was_kept {
             self.order.push_back(id.clone());
         }
         self.by_cronjob.entry(id).or_default().push(notification);
@@ -98,7 +114,13 @@ impl Rejected {
 
     pub(super) fn on_accepted(&mut self, message: &[Arc<Notification>], now: Instant) {
         for notification in message {
-            self.discard(&id_of(notification), |old| replaces(notification.kind, old.kind));
+            let id = id_of(notification);
+            self.discard(&id, |old| replaces(notification.kind, old.kind));
+            if is_open(notification) {
+                self.told.put(id, ());
+            } else if !notification.kind.is_routine() && notification.open_problems.is_empty() {
+                self.told.pop(&id);
+            }
         }
         if self.is_retrying {
             self.retry_now(now);
@@ -108,7 +130,11 @@ impl Rejected {
     /// Gives up the problems of a CronJob that has none any more. Returns whether there were any.
     pub(super) fn on_alerts(&mut self, alerts: &Alerts<'_>) -> bool {
         let id = (alerts.cronjob.0, alerts.cronjob.1.clone());
-        alerts.firing.is_empty() && self.discard(&id, is_open) > 0
+        if !alerts.inherited.is_empty() {
+            // The previous leader may have told it. An end that Slack does not expect does less harm than a missing one.
+            self.told.put(id.clone(), ());
+        }
+        !alerts.has_incident && alerts.firing.is_empty() && self.discard(&id, is_open) > 0
     }
 
     /// Returns how many notifications of the CronJob were obsolete.

@@ -39,6 +39,7 @@ async fn only_the_present_state_is_announced() {
     sleep_secs(60).await;
     rig.reply(|_| status(404));
     let backlog = [
+        ("shop/known", Failed),
         ("shop/known", Recovered),
         ("shop/over", Failed),
         ("shop/over", Recovered),
@@ -57,7 +58,7 @@ async fn only_the_present_state_is_announced() {
         assert_eq!(posts.matches(told).count(), 1, "{told}: {posts}");
     }
     assert!(!posts.contains("shop/over") && !posts.contains("missed"), "{posts}");
-    assert_eq!((rig.counts("slack"), rig.callbacks()), ([4, 0, 0], 7));
+    assert_eq!((rig.counts("slack"), rig.callbacks()), ([4, 0, 0], 8));
 }
 
 #[tokio::test(start_paused = true)]

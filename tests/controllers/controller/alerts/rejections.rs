@@ -117,6 +117,17 @@ async fn an_incident_that_has_ended_while_its_alert_was_rejected_is_not_announce
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rejected_alert_outlasts_a_suspension() {
+    let scene = with_team(|minute| Some(if minute < 30 { 404 } else { 200 })).await;
+    scene.suspend("08:10:00", true).await;
+    scene.suspend("08:40:00", false).await;
+    scene.until("08:50:00").await;
+    let posts = scene.bodies("team");
+    assert!(posts.len() == 1 && posts[0].to_string().contains("`default/c` *failed*"), "{posts:?}");
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_time_of_a_rate_limit_does_not_count_as_failing() {
     let scene = with_team(|minute| match minute {
         0 | 20 => Some(503),
