@@ -13,7 +13,7 @@ use crate::api::rfc3339;
 use crate::client::FieldOwners;
 use crate::mask::Mask;
 use crate::model::{Environment, Outstanding, Policy, WallTime};
-use crate::plan::{Budget, Plan, Prospect, UserTime};
+use crate::plan::{Budget, PREFIX, Plan, Prospect, UserTime};
 use crate::query::{CronJobRecord, CronJobSnapshot, text};
 
 const ONLY_ADOPTED: &str = "Outstanding times can be run or dismissed only while cronjob-controller runs the CronJob";
@@ -98,33 +98,30 @@ impl Target<'_> {
         Ok(true)
     }
 
-    /// Prints the variables with which `times` are repeated, if there are any. `given` are those of `--env`.
-    fn show_variables(&self, plan: &Plan, times: &[WallTime], given: &Environment) {
+    /// Prints the variables with which `times` are repeated, if there are any. `given` are those of `--env`. It fails
+    /// if the variables of a time are lost, and none are given.
+    fn show_variables(&self, plan: &Plan, times: &[WallTime], given: &Environment) -> anyhow::Result<()> {
         let backfills = plan.started_backfills();
         let mut groups: BTreeMap<Environment, Vec<WallTime>> = BTreeMap::new();
         for &at in times {
             let mut variables = backfills.variables(at);
-            variables.extend(given.clone());
-            groups.entry(variables).or_default().push(at);
+            variables.add(given);
+            if let Some(id) = variables.lost_with {
+                bail!(
+                    "the run for {} had variables that are no longer known, because the annotation {PREFIX}run.{id} was \
+                     removed. Pass them again with --env, and limit that with --from and --to. To run a time without \
+                     variables, leave out --failed",
+                    self.time(at)
+                );
+            }
+            groups.entry(variables.known).or_default().push(at);
         }
         if groups.keys().any(|variables| !variables.is_empty()) {
             for (variables, times) in &groups {
                 self.announce(&format!("repeats {}, with {}", self.describe_times(times, "run"), describe(variables)));
             }
         }
-        // The annotation of a backfill that was stopped is gone, and its variables with it.
-        let cronjob = plan.cronjob();
-        let Some(&oldest) = times.iter().find(|at| !backfills.includes(**at)) else { return };
-        for progress in &cronjob.history.get().scheduling.requests {
-            let is_stopped = !progress.done && cronjob.policy().requests.iter().all(|it| it.id != progress.id);
-            if is_stopped && progress.through >= Some(oldest) {
-                self.warn(&format!(
-                    "the backfill run.{} was stopped, so its --env is no longer known. Its times run without it, unless \
-                     you pass it again",
-                    progress.id
-                ));
-            }
-        }
+        Ok(())
     }
 
     /// Warns of times in `range` that no command can name one by one. `advice` says what to do about them.
@@ -177,7 +174,7 @@ pub(crate) async fn backfill_failed(
     if let Some(warning) = target.snapshot.warning_of_done_work(target.as_of, first..=last) {
         target.warn(&warning);
     }
-    target.show_variables(&plan, &times, &parameters.env);
+    target.show_variables(&plan, &times, &parameters.env)?;
     // The same command may be running a second time.
     let (snapshot, as_of) = (target.snapshot.clone(), target.as_of);
     let is_needed = |live: &CronJobRecord| {

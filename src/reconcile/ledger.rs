@@ -161,6 +161,9 @@ impl RunLedger {
                 (progress.hash, progress.is_backfill) = (request.hash, request.range.is_some());
                 (progress.through, progress.done) = (Some(at), is_last);
                 progress.active.push(at);
+                if progress.is_backfill && !request.env.is_empty() {
+                    progress.variables_from.get_or_insert(at);
+                }
             }
             Observation::RequestClosed(request) => {
                 let progress = self.journal.edit_and_flush().progress_mut(&request.id);

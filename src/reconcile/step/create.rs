@@ -207,7 +207,7 @@ fn new_job(inputs: &Inputs<'_>, run: &RunId) -> NewJob {
     };
     let Some(request) = request else { return job };
     let mut env = match request.kind {
-        RequestKind::Failed => inputs.plan.started_backfills().variables(at),
+        RequestKind::Failed => inputs.plan.started_backfills().variables(at).known,
         RequestKind::Run | RequestKind::Dismiss => Environment::new(),
     };
     env.extend(request.env.clone());

@@ -76,14 +76,22 @@ async fn the_requests_that_are_kept_leave_room_for_their_repetition() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_variables_of_a_stopped_backfill_are_reported_as_unknown() {
-    let mut user = with_daily_cronjob().await;
-    user.cluster.set_bad_times("task", &days([3])).await;
-    let output = user.expect(0, "backfill task --from 2026-01-03 --to 2026-01-20 --env TARGET=scratch").await;
-    user.cluster.pass(20).await;
-    let key = output.split_whitespace().find(|word| word.contains("/run.")).unwrap().trim_end_matches('-');
-    user.cluster.patch(serde_json::json!({"metadata": {"annotations": {key: null}}})).await;
-    user.cluster.pass_until_idle().await;
+async fn a_time_whose_variables_are_lost_is_repeated_only_with_new_ones() {
+    // The backfill is stopped before its last run has started, or after that.
+    for last_day in [20, 3] {
+        let mut user = with_daily_cronjob().await;
+        user.cluster.set_bad_times("task", &days([3])).await;
+        let backfill = format!("backfill task --from 2026-01-03 --to 2026-01-{last_day:02} --env TARGET=scratch");
+        let output = user.expect(0, &backfill).await;
+        user.cluster.pass(20).await;
+        let key = output.split_whitespace().find(|word| word.contains("/run.")).unwrap().trim_end_matches('-');
+        user.cluster.patch(serde_json::json!({"metadata": {"annotations": {key: null}}})).await;
+        user.cluster.pass_until_idle().await;
+        user.cluster.set_bad_times("task", &[]).await;
 
-    assert_shows(&user.expect(0, "backfill task --failed --dry-run").await, &["its --env is no longer known"]);
+        assert_shows(&user.expect(1, "backfill task --failed").await, &["no longer known", key]);
+        assert_eq!(variables(&mut user).await, [""; 0]);
+        user.expect(0, "backfill task --failed --env TARGET=scratch").await;
+        assert_eq!(variables(&mut user).await, ["TARGET=scratch"]);
+    }
 }
