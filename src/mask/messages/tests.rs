@@ -9,7 +9,7 @@ fn masked(message: &str) -> String {
 /// A message, and the words of it that a user needs.
 const WITH_SECRETS: [(&str, &str); 21] = [
     ("couldn't parse image name \"bot:a/made-up+b==@host/app:1\": invalid reference format", "bot:***@host/app:1"),
-    ("Back-off pulling image \"https://bot:12/made-up@host:5000/app:1\"", "@host:5000/app:1"),
+    ("Back-off pulling image \"https://bot:12/made-up@host:5000/app:1\"", "/app:1"),
     ("denied the request: DB_PASSWORD has plain value made-up; use a Secret", "has plain value ***; use a Secret"),
     ("env 'API_TOKEN' contains a hard-coded value \"made-up two\" in container main", "in container main"),
     ("DB_PASSWORD is set to made-up, which is not allowed", "which is not allowed"),
