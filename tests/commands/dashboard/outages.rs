@@ -190,7 +190,9 @@ async fn the_watches_resume_on_a_new_connection_after_dropped_traffic_on_a_real_
         assert_shows(&remote.served.until("/", 200, ">Connected<").await, &[name]);
     }
     let after = remote.requests();
-    assert_eq!((after.lists, after.watches), (before.lists, before.watches + 2));
+    // After a reset, a watch may have resumed by itself before the probe reopens it.
+    assert_eq!(after.lists, before.lists);
+    assert!((2..=4).contains(&(after.watches - before.watches)), "{before:?} {after:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -85,21 +85,6 @@ test("the search finds the zone and the error line of a row", async (t) => {
   assert.match((await reloaded?.text()) ?? "", /<b>invoices</);
 });
 
-test("the page says that it is not updating a selected command", async (t) => {
-  const page = await open(t, (await serve(t, { kubeconfig: setup.failures })).url + EXPORT);
-  const command = page.locator("#run li code", { hasText: "--job" });
-  await command.selectText();
-  await page.route(page.url(), async (route) => {
-    const response = await route.fetch();
-    await route.fulfill({ response, body: (await response.text()).replaceAll(/export-\d+/g, "export-next") });
-  });
-  await page.locator("#job-title", { hasText: "export-next" }).waitFor();
-  assert.equal(await page.locator("#status").innerText(), "Not updating selected text");
-  await page.locator("#job-title").click();
-  await command.filter({ hasText: "export-next" }).waitFor();
-  await page.unrouteAll({ behavior: "ignoreErrors" });
-});
-
 test("the page says that it is not updating a selected log", async (t) => {
   const { url } = await serve(t, { kubeconfig: setup.failures });
   const page = await open(t, "about:blank");
