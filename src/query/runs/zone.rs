@@ -63,7 +63,7 @@ impl CronJobRecord {
     }
 
     /// The zones in which another controller may read the schedule: `local`, and if its last run contradicts that, the
-    /// offsets that would explain the run.
+    /// offsets that would explain the run. If none does, any offset is possible.
     pub(crate) fn possible_zones(&self, local: Zone) -> Vec<Zone> {
         let mut zones = vec![local];
         if let Some(last_run) = self.status.last_schedule_time
@@ -71,7 +71,13 @@ impl CronJobRecord {
         {
             let cronjob = self.without_policy();
             let explains = |zone: &Zone| times_of(&cronjob, *zone).is_ok_and(|times| includes(&times, *zone, last_run));
-            zones.extend(OFFSETS_S.step_by(OFFSET_STEP_S).map(Zone::fixed).filter(explains));
+            let offsets = OFFSETS_S.step_by(OFFSET_STEP_S).map(Zone::fixed);
+            let explaining = Vec::from_iter(offsets.clone().filter(explains));
+            if explaining.is_empty() {
+                zones.extend(offsets);
+            } else {
+                zones.extend(explaining);
+            }
         }
         zones
     }

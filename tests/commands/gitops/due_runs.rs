@@ -77,5 +77,9 @@ async fn a_run_is_awaited_in_the_zone_that_the_last_run_shows() {
         plane.ctl(&format!("patch cronjob {command} -p {}", json!({"spec": {"timeZone": null}})));
         plane.command(0, &format!("{before} {command}"));
         assert_shows(&plane.command(0, &format!("{command} {command}")), &["not restored yet"]);
+
+        // No zone has a run at this time, as after an edit of the schedule.
+        plane.patch_status(&format!("cronjob/{command}"), &json!({"lastScheduleTime": "2026-01-01T00:00:30Z"}));
+        assert_shows(&plane.command(0, &format!("{command} {command}")), &["not restored yet"]);
     }
 }
