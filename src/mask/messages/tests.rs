@@ -128,3 +128,17 @@ fn a_secret_is_masked_although_its_line_is_folded_before_it() {
         }
     }
 }
+
+#[test]
+fn a_message_or_an_image_that_was_stored_with_a_secret_is_masked_again() {
+    let mask = Mask::default();
+    for (stored, expected) in [
+        ("DB_PASSWORD has plain value made-up; use a Secret", "DB_PASSWORD has plain value ***; use a Secret"),
+        ("image \"bot:a/made-up@host/app:1\" is invalid", "image \"bot:***@host/app:1\" is invalid"),
+        ("hook failed: \\x1b[31mpass=made-up", "hook failed: \\x1b[31mpass=***"),
+    ] {
+        assert_eq!(mask.update_message(stored).as_deref(), Some(expected));
+    }
+    let masked = mask.apply_to_image("https://bot:made-up@host/app:1");
+    assert_eq!([masked.as_str(), &mask.apply_to_image(&masked)], ["https://***@host/app:1"; 2]);
+}
