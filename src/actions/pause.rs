@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::managers::ChangedCronJob;
 use super::target::{Target, annotation};
-use crate::api::{rfc3339, wire};
+use crate::api::wire;
 use crate::client::{CommandScope, FieldOwners, FieldPath, Suspect, find_leader, is_created_by_built_in, is_readopted};
 use crate::model::{Adoption, StoredHistory, WallTime};
 use crate::plan::PREFIX;
@@ -49,7 +49,7 @@ pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime, is_nam
         target.announce(&format!("stays {before}; name it to change that"));
         return Ok(());
     }
-    let mut patch = annotation("pause-until", Some(&rfc3339(until, zone.offset_s(until))));
+    let mut patch = annotation("pause-until", Some(&text::timestamp(until, zone)));
     if cronjob.spec.suspend {
         // The suspension ends in the same patch that begins the pause, so that no missed run can start in between.
         patch["spec"]["suspend"] = false.into();

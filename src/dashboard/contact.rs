@@ -3,8 +3,8 @@
 //! The watches cannot show whether it responds, because after a loss of the network they look open for much longer. So
 //! the probe shares their connection, and a response confirms only the watches on the connection that it came over.
 //!
-//! Over HTTP/1.1 each watch has a connection of its own. The probe's then stands for them all: if it loses a request,
-//! the watches are reopened.
+//! Over HTTP/1.1 each watch has a connection of its own. There, all watches are reopened after a probe has failed or
+//! was overtaken by a later one.
 
 use std::time::Duration;
 

@@ -4,7 +4,8 @@
 //!
 //! Begin with [`Dashboard`], which binds the port and starts the background tasks. `routes` maps the URLs to the two
 //! pages, `overview` and `detail`, whose askama templates are in `templates/`. The pages read CronJobs and Jobs from
-//! `cache`, and Pods and Events from `evidence`. `contact` probes the API server. `guard` and `token` restrict access.
+//! `cache`, and Pods and Events from `evidence`. `contact` probes the API server, and `losses` notices
+//! lost connections. `guard` and `token` restrict access.
 //! The script `assets/live.js` fetches the open page again every few seconds.
 
 mod app;

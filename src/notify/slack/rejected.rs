@@ -31,7 +31,7 @@ pub(super) struct Rejected {
     count: usize,
     /// Those that need not be sent any more, and have yet to be settled.
     obsolete: Vec<Arc<Notification>>,
-    /// The CronJobs of whose problem Slack has been told, and not yet of its end.
+    /// The CronJobs for which Slack has accepted a problem, and no recovery since.
     told: LruCache<MemberId, ()>,
     retry: Option<Retry>,
     /// Whether the message in flight is a retry.
@@ -127,11 +127,11 @@ impl Rejected {
         }
     }
 
-    /// Gives up the problems of a CronJob that has none any more. Returns whether there were any.
+    /// Discards the kept problems of a CronJob whose incident has ended, and returns whether there were any.
     pub(super) fn on_alerts(&mut self, alerts: &Alerts<'_>) -> bool {
         let id = (alerts.cronjob.0, alerts.cronjob.1.clone());
         if !alerts.inherited.is_empty() {
-            // The previous leader may have told it. An end that Slack does not expect does less harm than a missing one.
+            // The previous leader may have notified Slack. An unexpected recovery does less harm than a missing one.
             self.told.put(id.clone(), ());
         }
         !alerts.has_incident && alerts.firing.is_empty() && self.discard(&id, is_open) > 0
