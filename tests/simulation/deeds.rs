@@ -44,8 +44,6 @@ pub(crate) enum Deed {
     Apply(Vec<Value>),
     /// Edits the spec of a CronJob: a merge patch.
     Edit { cron: Named, patch: Value },
-    /// Overwrites the outstanding times in the history of a CronJob, to test the oracle.
-    SetOutstanding { cron: Named, set: Value },
     /// Deletes a CronJob; its Jobs go too.
     Delete(Named),
     /// Deletes one of the Jobs of a CronJob, the `pick`-th of those that stand.
@@ -72,7 +70,6 @@ impl Deed {
         match self {
             Self::Create(cron) => Some(&cron.named),
             Self::Edit { cron, .. }
-            | Self::SetOutstanding { cron, .. }
             | Self::Delete(cron)
             | Self::FreeNames(cron)
             | Self::DeleteJob { cron, .. }
@@ -104,7 +101,6 @@ impl Deed {
                 let path = format!("{}/{}", collection(cronjobs(cron.api), &cron.namespace), cron.name);
                 world.request(Method::PATCH, &path, patch).await;
             }
-            Self::SetOutstanding { cron, set } => set_outstanding(world, &cron, set).await,
             Self::Delete(cron) => world.delete(cronjobs(cron.api), &cron.namespace, &cron.name).await,
             Self::DeleteJob { cron, pick } => {
                 let names = jobs_named_after(world, &cron, |_| true);
@@ -181,16 +177,6 @@ async fn create_job(world: &mut World, cron: &Named, name: &str, owned: bool) {
         let job = job_manifest(cron, name, uid.as_deref().filter(|_| owned));
         world.request(Method::POST, &collection(jobs(cron.api), &cron.namespace), job).await;
     }
-}
-
-async fn set_outstanding(world: &mut World, cron: &Named, set: Value) {
-    const HISTORY: &str = "cronjob-controller.dev/history";
-    let stored = world.sandbox.get(cronjobs(cron.api), &cron.namespace, &cron.name).unwrap();
-    let mut history: Value =
-        serde_json::from_str(stored["metadata"]["annotations"][HISTORY].as_str().unwrap()).unwrap();
-    history["outstanding"] = set;
-    let path = format!("{}/{}", collection(cronjobs(cron.api), &cron.namespace), cron.name);
-    world.request(Method::PATCH, &path, json!({"metadata": {"annotations": {HISTORY: history.to_string()}}})).await;
 }
 
 async fn make_herd(world: &mut World) {

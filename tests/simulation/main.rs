@@ -94,8 +94,10 @@ impl Subject for CronJobs {
     fn judge(plan: &Plan<Self>, entries: &[Entry]) -> (Vec<Violation>, Tally) {
         let (violations, tally) = oracle::judge(plan, entries);
         let crons = policies::crons(plan);
-        let schedule = |name: &str, range| crons.iter().find(|cron| cron.named.name == name).unwrap().times(range);
-        let (of_lost_times, Tally { cases, .. }) = outstanding::judge(plan, entries, &schedule);
+        let timetable = |cronjob: &Value| {
+            crons.iter().find(|cron| cronjob["metadata"]["name"] == cron.named.name).unwrap().timetable(plan, cronjob)
+        };
+        let (of_lost_times, Tally { cases, .. }) = outstanding::judge(plan, entries, &timetable);
         ([violations, of_lost_times, notifications::judge(plan.seed, entries)].concat(), Tally { cases, ..tally })
     }
 }

@@ -3,8 +3,6 @@
 #[path = "../support/policy_case.rs"]
 pub(crate) mod case;
 
-use std::ops::RangeInclusive;
-
 use chrono::TimeDelta;
 use chrono_tz::Tz;
 use serde_json::{Value, json};
@@ -12,8 +10,9 @@ use serde_json::{Value, json};
 use self::case::{PolicyCase, Time};
 use crate::CronJobs;
 use crate::deeds::{Api, Deed, Named};
-use crate::engine::{Dice, MINUTE, Ms, Plan, Wall};
+use crate::engine::{Dice, MINUTE, Ms, Plan};
 use crate::manifests::manifest;
+use crate::outstanding::{Slot, Timetable};
 use crate::people::CronSpec;
 
 pub(crate) const NAMESPACE: &str = "policies";
@@ -134,17 +133,25 @@ fn repairs(dice: &mut Dice, plan: &Plan<CronJobs>, cron: &Named) -> Vec<(Ms, Dee
 }
 
 impl PolicyCron {
-    /// Its scheduled times in `range` that every version of its policies allows.
-    pub(crate) fn times(&self, range: RangeInclusive<Wall>) -> Vec<Wall> {
-        let key = format!("{NAMESPACE}/{}", self.named.name);
-        let [from, to] = [range.start() - 1, *range.end()].map(|at| Time::from_timestamp_millis(at).unwrap());
-        let mut slots = self.case.slots(&key, from, to);
-        for (_, case) in &self.edits {
-            for (slot, edited) in slots.iter_mut().zip(case.slots(&key, from, to)) {
-                slot.is_allowed &= edited.is_allowed;
-            }
+    /// The scheduled times of this version of it.
+    pub(crate) fn timetable(&self, plan: &Plan<CronJobs>, cronjob: &Value) -> Timetable {
+        let metadata = &cronjob["metadata"];
+        let is_its = |case: &&PolicyCase| {
+            case.annotations(&metadata["name"]).iter().all(|(key, value)| metadata["annotations"][key] == *value)
+        };
+        let case = self.edits.iter().map(|(_, case)| case).find(is_its).unwrap_or(&self.case);
+        let [from, _] = backfill_range(plan);
+        let to = plan.start + TimeDelta::milliseconds(plan.chaos as i64) + TimeDelta::hours(6);
+        let mut timetable = Timetable::new();
+        for slot in case.slots(&format!("{NAMESPACE}/{}", self.named.name), from, to) {
+            let verdict = match slot.is_allowed {
+                true => Slot::Due(slot.start.timestamp_millis()),
+                false if case.is_excluded(slot.scheduled) => Slot::Excluded,
+                false => Slot::Paused,
+            };
+            timetable.insert(slot.scheduled.timestamp_millis(), verdict);
         }
-        slots.iter().filter(|slot| slot.is_allowed).map(|slot| slot.scheduled.timestamp_millis()).collect()
+        timetable
     }
 
     fn manifest(&self) -> Value {

@@ -33,6 +33,7 @@ pub(crate) enum Invariant {
     NoTimeForgotten,
     OnlyLostTimes,
     Repetitions,
+    ResultKept,
 
     // Alerts
     NoFalseAlert,

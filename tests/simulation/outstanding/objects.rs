@@ -9,16 +9,22 @@ use serde_json::Value;
 
 use crate::engine::Wall;
 
-const PREFIX: &str = "cronjob-controller.dev/";
+pub(super) const PREFIX: &str = "cronjob-controller.dev/";
+pub(super) const LABEL: &str = "cronjob-controller.dev/managed";
 
 type Time = DateTime<Utc>;
 
-fn wall(text: &str) -> Option<Wall> {
-    DateTime::parse_from_rfc3339(text).ok().map(|at| at.timestamp_millis())
+fn wall(text: &Value) -> Option<Wall> {
+    DateTime::parse_from_rfc3339(text.as_str()?).ok().map(|at| at.timestamp_millis())
 }
 
-fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
+pub(super) fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
     object["metadata"]["annotations"][format!("{PREFIX}{name}")].as_str()
+}
+
+/// Whether a CronJob has the deadline of an adopted one, but not its label.
+pub(super) fn is_unlabelled(cronjob: &Value) -> bool {
+    cronjob["spec"]["startingDeadlineSeconds"] == 0 && cronjob["metadata"]["labels"][LABEL].is_null()
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,52 +35,61 @@ pub(super) enum Kind {
     Dismissal,
 }
 
-/// One version of a CronJob.
+/// What users have written into one version of a CronJob.
 #[derive(Default)]
 pub(super) struct Version {
+    /// The schedule and the policy annotations.
+    pub(super) rules: Vec<Value>,
     /// Whether it has `missed-runs: all`.
     pub(super) wants_all: bool,
-    pub(super) is_suspended: bool,
+    pub(super) allows_overlap: bool,
     pub(super) after: Option<String>,
     /// The requests that have a range, by id.
     pub(super) requests: BTreeMap<String, (Kind, RangeInclusive<Wall>)>,
-    pub(super) history: History,
+    /// `status.lastScheduleTime`, or else its creation.
+    pub(super) last_run: Wall,
 }
 
 impl Version {
     pub(super) fn read(cronjob: &Value) -> Self {
-        let annotations = cronjob["metadata"]["annotations"].as_object().into_iter().flatten();
-        let requests = annotations.filter_map(|(key, value)| {
-            let id = key.strip_prefix(PREFIX)?.strip_prefix("run.")?;
-            Some((id.to_owned(), read_request(value.as_str()?)?))
-        });
+        let (mut rules, mut requests) = (vec![cronjob["spec"]["schedule"].clone()], BTreeMap::new());
+        for (key, value) in cronjob["metadata"]["annotations"].as_object().into_iter().flatten() {
+            let Some(name) = key.strip_prefix(PREFIX).filter(|name| *name != "history") else { continue };
+            match name.strip_prefix("run.") {
+                Some(id) => requests.extend(read_request(value).map(|request| (id.to_owned(), request))),
+                None => rules.extend([name.into(), value.clone()]),
+            }
+        }
+        let created = &cronjob["metadata"]["creationTimestamp"];
         Self {
+            rules,
             wants_all: annotation(cronjob, "missed-runs") == Some("all"),
-            is_suspended: cronjob["spec"]["suspend"] == true,
+            allows_overlap: cronjob["spec"]["concurrencyPolicy"] == "Allow",
             after: annotation(cronjob, "after").map(str::to_owned),
-            requests: requests.collect(),
-            history: annotation(cronjob, "history").map(|text| serde_json::from_str(text).unwrap()).unwrap_or_default(),
+            requests,
+            last_run: wall(&cronjob["status"]["lastScheduleTime"]).or(wall(created)).unwrap(),
         }
     }
 }
 
-fn read_request(text: &str) -> Option<(Kind, RangeInclusive<Wall>)> {
+fn read_request(value: &Value) -> Option<(Kind, RangeInclusive<Wall>)> {
+    let text = value.as_str()?;
     let (kind, range) = match text.split_once(' ') {
         Some(("failed", range)) => (Kind::Repetition, range),
         Some(("dismiss", range)) => (Kind::Dismissal, range),
         _ => (Kind::Backfill, text),
     };
     let (from, to) = range.split_once("..")?;
-    Some((kind, wall(from)?..=wall(to)?))
+    Some((kind, wall(&from.into())?..=wall(&to.into())?))
 }
 
-/// The history annotation.
+/// What the history annotation reports to users. It is never evidence of which times were wanted.
 #[derive(Default, Deserialize)]
-#[serde(default)]
-pub(super) struct History {
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Report {
     outstanding: Outstanding,
-    requests: Vec<Progress>,
-    trimmed: Option<Time>,
+    may_be_done: Option<(Time, Time)>,
+    pub(super) requests: Vec<Progress>,
     runs: Vec<Entry>,
 }
 
@@ -87,29 +102,28 @@ struct Outstanding {
 }
 
 #[derive(Deserialize)]
-struct Progress {
-    id: String,
-    through: Option<Time>,
-    done: bool,
+pub(super) struct Progress {
+    pub(super) id: String,
+    /// The last time that the request has dealt with.
+    pub(super) through: Option<Time>,
+    pub(super) done: bool,
 }
 
 #[derive(Deserialize)]
 struct Entry {
     at: Time,
-    to: Option<Time>,
-    request: Option<String>,
     result: String,
-    reason: Option<String>,
-    deleted: Option<String>,
 }
 
-impl Entry {
-    fn times(&self) -> RangeInclusive<Wall> {
-        self.at.timestamp_millis()..=self.to.unwrap_or(self.at).timestamp_millis()
+fn is_between(time: Wall, first: Time, last: Time) -> bool {
+    (first.timestamp_millis()..=last.timestamp_millis()).contains(&time)
+}
+
+impl Report {
+    pub(super) fn read(cronjob: &Value) -> Self {
+        annotation(cronjob, "history").map(|text| serde_json::from_str(text).unwrap()).unwrap_or_default()
     }
-}
 
-impl History {
     /// The outstanding times, without those of the remainder.
     pub(super) fn listed(&self) -> BTreeSet<Wall> {
         let mut times = BTreeSet::new();
@@ -121,63 +135,48 @@ impl History {
     }
 
     pub(super) fn is_in_remainder(&self, time: Wall) -> bool {
-        let Some((first, last, _)) = self.outstanding.remainder else { return false };
-        (first.timestamp_millis()..=last.timestamp_millis()).contains(&time)
+        self.outstanding.remainder.is_some_and(|(first, last, _)| is_between(time, first, last))
     }
 
-    pub(super) fn is_done(&self, id: &str) -> bool {
-        self.requests.iter().any(|progress| progress.id == id && progress.done)
-    }
-
-    /// The last time that the request `id` has started.
-    pub(super) fn through(&self, id: &str) -> Option<Wall> {
-        let progress = self.requests.iter().find(|progress| progress.id == id)?;
-        progress.through.map(|at| at.timestamp_millis())
-    }
-
-    /// The newest scheduled time that has an outcome.
-    pub(super) fn recorded_through(&self) -> Option<Wall> {
-        let listed = self.runs.iter().filter(|entry| entry.request.is_none()).map(|entry| *entry.times().end());
-        listed.max().max(self.trimmed.map(|at| at.timestamp_millis()))
-    }
-
-    /// The ranges of times that were skipped because of a suspension.
-    pub(super) fn suspended(&self) -> impl Iterator<Item = RangeInclusive<Wall>> {
-        self.runs.iter().filter(|entry| entry.reason.as_deref() == Some("Suspended")).map(Entry::times)
-    }
-
-    /// The time and the request of each run whose result is unknown.
-    pub(super) fn unknown(&self) -> impl Iterator<Item = (Wall, Option<String>)> {
-        let unknown = self.runs.iter().filter(|entry| entry.result == "unknown" && entry.deleted.is_none());
-        unknown.map(|entry| (entry.at.timestamp_millis(), entry.request.clone()))
+    /// Whether users are told that the work of `time` may be done.
+    pub(super) fn is_marked_unknown(&self, time: Wall) -> bool {
+        self.runs.iter().any(|entry| entry.result == "unknown" && entry.at.timestamp_millis() == time)
+            || self.may_be_done.is_some_and(|(first, last)| is_between(time, first, last))
     }
 }
 
 /// One version of a Job that the controller has created.
 pub(super) struct JobVersion {
+    pub(super) name: String,
     pub(super) owner: String,
     pub(super) time: Wall,
     pub(super) request: Option<String>,
-    /// Its creation and its end by the API server's clock.
-    pub(super) stamps: (Wall, Option<Wall>),
+    pub(super) has_finalizer: bool,
     pub(super) has_succeeded: bool,
     pub(super) has_failed: bool,
 }
 
 impl JobVersion {
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_succeeded || self.has_failed
+    }
+
     pub(super) fn read(job: &Value) -> Option<Self> {
-        let (annotations, status) = (&job["metadata"]["annotations"], &job["status"]);
-        let time = annotation(job, "scheduled-time")
-            .or(annotations["batch.kubernetes.io/cronjob-scheduled-timestamp"].as_str())
-            .or(annotations["volcano.sh/cronjob-scheduled-timestamp"].as_str());
+        let (metadata, status) = (&job["metadata"], &job["status"]);
+        let keys = [
+            "cronjob-controller.dev/scheduled-time",
+            "batch.kubernetes.io/cronjob-scheduled-timestamp",
+            "volcano.sh/cronjob-scheduled-timestamp",
+        ];
         let conditions = status["conditions"].as_array().into_iter().flatten().map(|it| &it["type"]);
         let states: Vec<&str> = conditions.chain([&status["state"]["phase"]]).filter_map(Value::as_str).collect();
-        let ended = status["completionTime"].as_str().or(status["state"]["lastTransitionTime"].as_str());
+        let mut finalizers = metadata["finalizers"].as_array().into_iter().flatten();
         Some(Self {
-            stamps: (wall(job["metadata"]["creationTimestamp"].as_str()?)?, ended.and_then(wall)),
-            owner: job["metadata"]["ownerReferences"][0]["name"].as_str()?.to_owned(),
-            time: wall(time?)?,
+            name: metadata["name"].as_str()?.to_owned(),
+            owner: metadata["ownerReferences"][0]["name"].as_str()?.to_owned(),
+            time: keys.into_iter().find_map(|key| wall(&metadata["annotations"][key]))?,
             request: annotation(job, "request").map(str::to_owned),
+            has_finalizer: finalizers.any(|name| name == "cronjob-controller.dev/record-run"),
             has_succeeded: states.contains(&"Complete") || states.contains(&"Completed"),
             has_failed: states.contains(&"Failed"),
         })

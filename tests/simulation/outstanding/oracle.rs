@@ -1,175 +1,238 @@
-//! Invariants `NoTimeForgotten`, `OnlyLostTimes` and `Repetitions`, and `UpstreamFirst` between two CronJobs with
-//! `missed-runs: all`. The oracle compares the stored outstanding times with the Jobs and the requests.
+//! Invariants `NoTimeForgotten`, `OnlyLostTimes`, `Repetitions` and `UpstreamFirst`. The oracle compares what each
+//! history reports, and each Job that starts, with its own [`Ledger`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
 use chrono::DateTime;
 use cronjob_controller::sandbox::store::Change;
+use serde_json::Value;
 
-use super::objects::{JobVersion, Kind, Version};
-use super::truth::{End, Request, Run, Truth};
-use crate::engine::{
-    Changed, Entry, HOUR, Invariant, MINUTE, Ms, Plan, SECOND, Subject, Tally, Times, Violation, Wall, What, text_of,
-};
+use super::faults::{Faults, STORED_WITHIN};
+use super::ledger::{End, Ledger, Request, Run, Slot, Timetable, Wanted};
+use super::objects::{JobVersion, Kind, Progress, Report, Version};
+use crate::engine::{Changed, Entry, Invariant, Ms, Plan, Subject, Tally, Violation, Wall, What, text_of};
 
-/// Without a fault, the history has each change of a CronJob or its Jobs after this long.
-const STORED_WITHIN: Ms = 5 * SECOND;
-/// After the API server has rejected a history, the controller has it only in memory for this long.
-const UNSTORED_FOR: Ms = 10 * MINUTE + STORED_WITHIN;
-
-/// The scheduled times in a range, of the CronJob with the given name, that no policy excludes.
-pub(crate) type Schedule<'a> = &'a dyn Fn(&str, RangeInclusive<Wall>) -> Vec<Wall>;
-
-#[derive(Default)]
 struct Watched {
-    version: Version,
-    truth: Truth,
-    /// The times that the schedule has yet to pass, newest first.
-    pending: Vec<Wall>,
-    /// Whether any version has had `missed-runs: all`, and whether any has lacked it.
-    has_wanted_all: bool,
-    has_wanted_less: bool,
-    was_suspended: bool,
-    /// When to check it, if it has changed since the last check.
+    name: String,
+    ledger: Ledger,
+    report: Report,
+    /// When its history must be up to date, if anything has changed since the last check.
     check_at: Option<Ms>,
-    unstored_until: Ms,
 }
 
-/// The invariant and what is wrong.
-type Finding = (Invariant, String);
-
-/// Each case that the oracle has met, with the CronJob and the scheduled time, so that it counts once.
+/// What the oracle has found. Each finding counts once for a CronJob and a scheduled time.
 #[derive(Default)]
-struct Cases(BTreeSet<(&'static str, String, Wall)>);
-
-impl Cases {
-    fn count(&mut self, case: &'static str, name: &str, time: Wall) {
-        self.0.insert((case, name.to_owned(), time));
-    }
+struct Findings {
+    now: Ms,
+    cases: BTreeSet<(&'static str, String, Wall)>,
+    violations: BTreeMap<(Invariant, String, Wall), (Ms, String)>,
 }
 
-struct Oracle<'a> {
-    schedule: Schedule<'a>,
-    /// The wall times of the whole run.
-    span: RangeInclusive<Wall>,
-    times: Times,
-    all: BTreeMap<String, Watched>,
-    cases: Cases,
+impl Findings {
+    fn count(&mut self, case: &'static str, name: &str, time: Wall) {
+        self.cases.insert((case, name.to_owned(), time));
+    }
+
+    fn blame(&mut self, invariant: Invariant, watched: &Watched, time: Wall, what: &str) {
+        self.violations
+            .entry((invariant, watched.name.clone(), time))
+            .or_insert_with(|| (self.now, format!("{} {what}: {:?}", text(time), watched.ledger.periods.get(&time))));
+    }
 }
 
 fn text(time: Wall) -> String {
     text_of(DateTime::from_timestamp_millis(time).unwrap())
 }
 
-/// Judges the CronJobs in the subject's own namespace. None of them may be recreated, get another schedule, or
-/// have a dash in its name.
-pub(crate) fn judge<S: Subject>(plan: &Plan<S>, entries: &[Entry], schedule: Schedule<'_>) -> (Vec<Violation>, Tally) {
-    let (namespace, start) = (S::OWN_NAMESPACE.unwrap(), plan.start.timestamp_millis());
-    let span = start + 1..=start + (plan.chaos + 6 * HOUR) as Wall;
-    let mut oracle = Oracle { schedule, span, times: Times::new(plan), all: BTreeMap::new(), cases: Cases::default() };
-    let mut violations = Vec::new();
-    for entry in entries {
-        let mut found = oracle.check_settled(entry.at);
-        oracle.times.take_in(entry);
-        let is_end = matches!(&entry.what, What::Note(note) if note == "empty");
-        match &entry.what {
-            What::Changed(changed) if changed.object.namespace() == namespace => {
-                let name = changed.object.name().split('-').next().unwrap();
-                found.extend(oracle.on_changed(entry.at, changed).into_iter().map(|it| (name.to_owned(), it)));
+/// Judges the CronJobs in the subject's own namespace, none of which may be recreated. `timetable` returns the
+/// scheduled times of a version of one.
+pub(crate) fn judge<S: Subject>(
+    plan: &Plan<S>,
+    entries: &[Entry],
+    timetable: &dyn Fn(&Value) -> Timetable,
+) -> (Vec<Violation>, Tally) {
+    let namespace = S::OWN_NAMESPACE.unwrap();
+    let end = entries.iter().position(|entry| matches!(&entry.what, What::Note(note) if note == "empty")).unwrap();
+    let (faults, times) = Faults::read(plan, &entries[..=end]);
+    let mut oracle = Oracle::default();
+    for Entry { at, what } in &entries[..end] {
+        let What::Changed(changed) = what else { continue };
+        if changed.object.namespace() != namespace {
+            continue;
+        }
+        oracle.advance(*at);
+        let name = changed.object.name();
+        match changed.resource.plural {
+            "cronjobs" => {
+                oracle.all.entry(name.to_owned()).or_insert_with(|| Watched {
+                    name: name.to_owned(),
+                    ledger: Ledger::new(faults.of_cronjob(namespace, name, entries)),
+                    report: Report::default(),
+                    check_at: None,
+                });
+                oracle.on_cronjob(name, &changed.object.value(), timetable);
             }
-            What::Unsettled { .. } => oracle.on_fault(entry.at),
-            What::Said(said) if said.reason == "HistoryNotStored" && *said.about.namespace == *namespace => {
-                oracle.all.get_mut(&*said.about.name).unwrap().unstored_until = entry.at + UNSTORED_FOR;
-            }
-            _ if is_end => found.extend(oracle.check_end()),
+            "jobs" => oracle.on_job(changed),
             _ => {}
         }
-        for (name, (invariant, what)) in found {
-            violations.push(Violation { invariant, at: entry.at, about: format!("{namespace}/{name}"), what });
-        }
-        if is_end || !violations.is_empty() {
-            break;
-        }
     }
-    (violations, oracle.tally())
+    oracle.advance(times.now);
+    oracle.check_end();
+
+    let tally = Tally { calm: times.calm, length: times.now, ..oracle.tally() };
+    let mut violations = Vec::new();
+    for ((invariant, name, _), (at, what)) in oracle.found.violations {
+        violations.push(Violation { invariant, at, about: format!("{namespace}/{name}"), what });
+    }
+    violations.sort_by_key(|violation| violation.at);
+    (violations, tally)
 }
 
-impl Oracle<'_> {
+#[derive(Default)]
+struct Oracle {
+    all: BTreeMap<String, Watched>,
+    found: Findings,
+}
+
+impl Oracle {
     fn tally(&self) -> Tally {
-        let mut tally = Tally { calm: self.times.calm, length: self.times.now, ..Tally::default() };
-        for (case, _, _) in &self.cases.0 {
+        let mut tally = Tally::default();
+        for (case, _, _) in &self.found.cases {
             *tally.cases.entry(case).or_default() += 1;
         }
-        for period in self.all.values().flat_map(|watched| watched.truth.periods.values()) {
-            tally.due += 1;
-            tally.done += u64::from(period.last_success().is_some());
+        for period in self.all.values().flat_map(|watched| watched.ledger.periods.values()) {
+            tally.due +=
+                u64::from(!period.runs.is_empty() || period.passed.is_some() && period.unstarted() != Wanted::No);
+            tally.done += u64::from(period.has_success_since(0));
         }
         tally
     }
 
-    fn on_changed(&mut self, at: Ms, changed: &Changed) -> Vec<Finding> {
-        match changed.resource.plural {
-            "cronjobs" => self.on_cronjob(at, changed.object.name(), Version::read(&changed.object.value())),
-            "jobs" => self.on_job(at, changed),
-            _ => Vec::new(),
+    /// Checks the histories that must be up to date before `now`.
+    fn advance(&mut self, now: Ms) {
+        for watched in self.all.values_mut() {
+            if let Some(due) = watched.check_at.take_if(|due| *due < now) {
+                self.found.now = due;
+                watched.check_set(&mut self.found);
+            }
         }
+        self.found.now = now;
     }
 
-    /// A fault can hide a deletion that has just happened.
-    fn on_fault(&mut self, at: Ms) {
-        let periods = self.all.values_mut().flat_map(|watched| watched.truth.periods.values_mut());
-        for run in periods.flat_map(|period| &mut period.runs) {
-            run.may_be_hidden |= run.deleted.is_some_and(|deleted| deleted + STORED_WITHIN >= at);
+    fn on_cronjob(&mut self, name: &str, cronjob: &Value, timetable: &dyn Fn(&Value) -> Timetable) {
+        let (now, report) = (self.found.now, Report::read(cronjob));
+        let listed = report.listed();
+        let watched = self.all.get_mut(name).unwrap();
+        watched.check_at = Some(watched.ledger.faults.stored_by(now));
+        watched.ledger.on_version(now, Version::read(cronjob), || timetable(cronjob));
+        for progress in &report.requests {
+            self.on_progress(name, progress, &listed);
         }
+
+        let watched = self.all.get_mut(name).unwrap();
+        for time in watched.report.listed().difference(&listed) {
+            watched.ledger.periods.get_mut(time).unwrap().is_listed = false;
+        }
+        for time in listed {
+            let period = watched.ledger.periods.entry(time).or_default();
+            if !period.is_listed || period.entered.is_none() {
+                (period.is_listed, period.entered) = (true, Some(now));
+            }
+        }
+        watched.report = report;
     }
 
-    fn on_cronjob(&mut self, at: Ms, name: &str, version: Version) -> Vec<Finding> {
-        let watched = self.all.entry(name.to_owned()).or_insert_with(|| {
-            let pending = if version.wants_all { (self.schedule)(name, self.span.clone()) } else { Vec::new() };
-            Watched { pending: pending.into_iter().rev().collect(), ..Watched::default() }
-        });
-        for (id, (kind, range)) in &version.requests {
-            let known_until = self.times.window(at).saturating_sub(STORED_WITHIN);
-            let request = Request { kind: *kind, range: range.clone(), made: at, known_until, done: None };
-            watched.truth.requests.entry(id.clone()).or_insert(request);
+    /// `listed` has the outstanding times that are stored together with `progress`.
+    fn on_progress(&mut self, name: &str, progress: &Progress, listed: &BTreeSet<Wall>) {
+        let (now, id) = (self.found.now, &progress.id);
+        let Some(request) = self.all[name].ledger.requests.get(id).filter(|it| it.done.is_none()).cloned() else {
+            return;
+        };
+        let through = progress.through.map(|at| at.timestamp_millis());
+        let is_complete = progress.done && request.removed.is_none();
+        match request.kind {
+            Kind::Backfill if is_complete => self.on_backfill_progress(name, id, &request, *request.range.end()),
+            Kind::Backfill if through > request.through => {
+                self.on_backfill_progress(name, id, &request, through.unwrap());
+            }
+            Kind::Repetition | Kind::Dismissal if is_complete => {
+                self.all[name].check_complete(id, &request, listed, &mut self.found);
+            }
+            _ => {}
         }
-        watched.take_in(at, version);
 
-        let mut found = Vec::new();
-        for id in watched.version.requests.keys().filter(|id| watched.version.history.is_done(id)) {
-            let request = watched.truth.requests.get_mut(id).unwrap();
-            if request.done.is_some() {
+        let ledger = &mut self.all.get_mut(name).unwrap().ledger;
+        if request.kind == Kind::Dismissal && progress.done {
+            for (time, period) in ledger.periods.range_mut(request.range.clone()) {
+                if period.is_listed {
+                    self.found.count("dismissed", name, *time);
+                }
+                period.dismiss(now, ledger.faults.known_at(request.made));
+            }
+        }
+        let stored = ledger.requests.get_mut(id).unwrap();
+        (stored.through, stored.done) = (through.max(request.through), progress.done.then_some(now));
+    }
+
+    /// A backfill has a Job for each of its times up to `through`, unless an input of that time is lost.
+    fn on_backfill_progress(&mut self, name: &str, id: &str, backfill: &Request, through: Wall) {
+        let (now, watched) = (self.found.now, &self.all[name]);
+        let Ledger { faults, periods, .. } = &watched.ledger;
+        let has_started = backfill.through.is_some() || periods.values().any(|period| period.has_run_of(id));
+        let may_be_in_future = faults.walls(backfill.made..=now).0 < *backfill.range.end();
+        let mut passed_over = Vec::new();
+        for (&time, period) in periods.range(*backfill.range.start()..=through) {
+            let mut wanted = watched.ledger.asks_for(backfill, time);
+            if !has_started && may_be_in_future {
+                wanted = wanted.min(Wanted::Maybe);
+            }
+            if wanted == Wanted::No || Some(time) <= backfill.through || period.has_run_of(id) {
                 continue;
             }
-            request.done = Some(at);
-            if request.kind != Kind::Backfill && !self.times.is_calm(request.made) {
-                self.cases.count("request during a fault", name, request.made as Wall);
+            if self.may_lack_input(watched, time) {
+                passed_over.push((time, wanted));
+            } else if wanted == Wanted::Yes {
+                self.found.blame(Invariant::NoTimeForgotten, watched, time, &format!("is left out by backfill {id}"));
             }
-            found.extend(watched.check_done(name, id, self.schedule, self.times.earliest_wall(at)));
         }
-        found
+
+        let ledger = &mut self.all.get_mut(name).unwrap().ledger;
+        for (time, wanted) in passed_over {
+            let (request, end, known) =
+                (Some(id.to_owned()), Some((now, End::PassedOver)), ledger.faults.known_at(now));
+            let run = Run { request, wanted, asked: backfill.made, created: now, known, end, ..Run::default() };
+            ledger.periods.get_mut(&time).unwrap().runs.push(run);
+        }
     }
 
-    fn on_job(&mut self, at: Ms, changed: &Changed) -> Vec<Finding> {
-        let Some(job) = JobVersion::read(&changed.object.value()) else { return Vec::new() };
-        let name = changed.object.name();
+    /// Whether an input of `time` can be outstanding, while the upstream has succeeded for a later time.
+    fn may_lack_input(&self, watched: &Watched, time: Wall) -> bool {
+        let Some(upstream) = watched.upstream(&self.all) else { return false };
+        let known = upstream.faults.known_at(watched.ledger.faults.known_at(self.found.now));
+        let window = watched.ledger.previous_times(time).map(|previous| previous + 1);
+        let first = window.chain(upstream.newest_times(time)).min().unwrap();
+        upstream.periods.range(first..=time).any(|(input, period)| {
+            let may_be_lost = period.may_be_lost(|run| !run.was_active_since(known) && !run.may_be_hidden);
+            (may_be_lost || period.dismissed >= Some(known)) && upstream.has_success_from(input + 1)
+        })
+    }
+
+    fn on_job(&mut self, changed: &Changed) {
+        let now = self.found.now;
+        let Some(job) = JobVersion::read(&changed.object.value()) else { return };
         let watched = self.all.get_mut(&job.owner).unwrap();
-        watched.check_at = Some(at + STORED_WITHIN);
-        let is_manual = job.request.as_ref().is_some_and(|id| !watched.truth.requests.contains_key(id));
+        watched.check_at = Some(watched.ledger.faults.stored_by(now));
+        let is_manual = job.request.as_ref().is_some_and(|id| !watched.ledger.requests.contains_key(id));
         if is_manual {
-            return Vec::new();
+            return;
         }
         if changed.change == Change::Added {
-            return self.on_start(at, name, job);
+            watched.ledger.periods.entry(job.time).or_default();
+            watched.check_start(&job, &mut self.found);
+            self.check_inputs(&job);
+            return self.all.get_mut(&job.owner).unwrap().ledger.on_start(now, &job);
         }
-        let runs = &mut watched.truth.periods.get_mut(&job.time).unwrap().runs;
-        let run = runs.iter_mut().rfind(|run| run.job == name).unwrap();
         let is_deleted = changed.change == Change::Deleted || changed.object.deleting;
-        if is_deleted && run.deleted.is_none() {
-            run.deleted = Some(at);
-            run.may_be_hidden = !self.times.is_calm(at) || at < watched.unstored_until;
-        }
         let end = match changed.by {
             _ if job.has_succeeded => Some(End::Succeeded),
             _ if job.has_failed => Some(End::Failed),
@@ -177,202 +240,150 @@ impl Oracle<'_> {
             Some(_) => Some(End::Stopped),
             None => Some(End::Deleted),
         };
-        run.stamps = job.stamps;
-        run.end = run.end.or(end.map(|end| (at, end)));
-        Vec::new()
+        watched.ledger.on_job(now, &job, end, is_deleted);
     }
 
-    fn on_start(&mut self, at: Ms, name: &str, job: JobVersion) -> Vec<Finding> {
+    /// A dependent starts only when the upstream owes no time in its window, nor its newest time before.
+    fn check_inputs(&mut self, job: &JobVersion) {
         let watched = &self.all[&job.owner];
-        let kind = job.request.as_ref().map(|id| watched.truth.requests[id].kind);
-        let mut found = Vec::from_iter(watched.check_first_start(name, &job));
-        if kind == Some(Kind::Repetition) {
-            self.cases.count("repeated", &job.owner, job.time);
-            found.extend(watched.check_repetition(name, &job));
+        let Some(upstream) = watched.upstream(&self.all) else { return };
+        let is_scheduled = job.request.is_none();
+        if is_scheduled && watched.ledger.wants_all().min(upstream.wants_all()) != Wanted::Yes {
+            return;
         }
-        // The upstream's schedule wants no time from before its creation.
-        let follows_upstream = kind != Some(Kind::Backfill) && self.span.contains(&job.time);
-        if let Some(upstream) = watched.version.after.as_ref().filter(|_| follows_upstream) {
-            self.cases.count("followed its own period", &job.owner, job.time);
-            if !self.all[upstream].has_settled(job.time) {
-                let what = format!("{name} started before {upstream} had succeeded for {}", text(job.time));
-                found.push((Invariant::UpstreamFirst, what));
+        let window = watched.ledger.previous_times(job.time).max().map_or(job.time, |previous| previous + 1);
+        let first = window.min(upstream.newest_times(job.time).max().unwrap());
+        let known = upstream.faults.known_at(self.found.now);
+        let mut successes = 0;
+        for (&input, period) in upstream.periods.range(first..=job.time) {
+            successes += usize::from(period.has_success_since(0));
+            if upstream.has_owed_since(input, known) {
+                let what = format!("has started as {} before its input {} {period:?}", job.name, text(input));
+                self.found.blame(Invariant::UpstreamFirst, watched, job.time, &what);
             }
         }
-        let run = Run {
-            job: name.to_owned(),
-            request: job.request,
-            known_until: self.times.window(at),
-            stamps: job.stamps,
-            end: None,
-            deleted: None,
-            may_be_hidden: false,
-            was_listed_as_unknown: false,
+        if is_scheduled && !upstream.has_success_from(upstream.newest_times(job.time).min().unwrap()) {
+            self.found.blame(Invariant::UpstreamFirst, watched, job.time, "has started without a success upstream");
+        }
+        let case = match successes {
+            0 => "run without inputs",
+            _ if !is_scheduled => "backfill after its inputs",
+            1 => "run after its input",
+            _ => "run after several inputs",
         };
-        self.all.get_mut(&job.owner).unwrap().truth.periods.entry(job.time).or_default().runs.push(run);
-        found
+        self.found.count(case, &job.owner, job.time);
     }
 
-    /// Checks the CronJobs whose histories must be up to date.
-    fn check_settled(&mut self, at: Ms) -> Vec<(String, Finding)> {
-        let mut found = Vec::new();
-        if at < self.times.steady_from() + STORED_WITHIN {
-            return found;
-        }
-        for (name, watched) in &mut self.all {
-            if watched.check_at.take_if(|due| *due < at && watched.unstored_until < at).is_some() {
-                let findings = watched.check_set(name, &mut self.cases);
-                found.extend(findings.into_iter().map(|finding| (name.clone(), finding)));
-            }
-        }
-        found
-    }
-
-    /// After the recovery, a request is open only behind an active run or an upstream.
-    fn check_end(&self) -> Vec<(String, Finding)> {
-        let mut found = Vec::new();
-        for (name, Watched { version, truth, .. }) in &self.all {
-            let mut runs = truth.periods.values().flat_map(|period| &period.runs);
-            let is_busy = runs.any(|run| run.was_active_since(self.times.now - STORED_WITHIN));
-            for (id, request) in version.requests.keys().map(|id| (id, &truth.requests[id])) {
-                let may_wait = match request.kind {
-                    Kind::Backfill => true,
-                    Kind::Repetition => is_busy || version.after.is_some(),
-                    Kind::Dismissal => false,
-                };
-                if request.done.is_none() && !may_wait {
-                    found.push((name.clone(), (Invariant::Repetitions, format!("request {id} is still open"))));
+    /// After the recovery, a due time or a request waits only for an active run or an upstream.
+    fn check_end(&mut self) {
+        let (now, recently) = (self.found.now, self.found.now - STORED_WITHIN);
+        for name in Vec::from_iter(self.all.keys().cloned()) {
+            let watched = &self.all[&name];
+            let (ledger, upstream) = (&watched.ledger, watched.upstream(&self.all));
+            let is_busy = watched.check_at.is_some() || ledger.is_busy_since(recently);
+            for (id, request) in ledger.requests.iter().filter(|(_, request)| request.was_open_since(Ms::MAX)) {
+                if request.kind == Kind::Dismissal || !is_busy && upstream.is_none() {
+                    let what = format!("begins request {id}, which is still open");
+                    self.found.blame(Invariant::Repetitions, watched, *request.range.start(), &what);
                 }
             }
+            if is_busy {
+                continue;
+            }
+            let earliest = ledger.faults.walls(recently..=now).0;
+            let may_wait = |time: Wall| {
+                let is_early = matches!(ledger.slot(time), Some(Slot::Due(start)) if start >= earliest);
+                time >= earliest || is_early || upstream.is_some_and(|upstream| upstream.may_hold(time, recently))
+            };
+            let pending = ledger.periods.iter().filter(|(_, period)| period.passed.is_none());
+            let Some(through) = pending.map(|(time, _)| *time).take_while(|time| !may_wait(*time)).last() else {
+                continue;
+            };
+            let watched = self.all.get_mut(&name).unwrap();
+            watched.ledger.pass(now, through);
+            watched.check_set(&mut self.found);
         }
-        found
     }
 }
 
 impl Watched {
-    fn take_in(&mut self, at: Ms, version: Version) {
-        self.has_wanted_all |= version.wants_all;
-        self.has_wanted_less |= !version.wants_all;
-        self.was_suspended |= version.is_suspended;
-        self.check_at = Some(at + STORED_WITHIN);
-        let (history, periods) = (&version.history, &mut self.truth.periods);
-
-        let last_started = periods.iter().rfind(|(_, period)| period.has_scheduled_run()).map(|(time, _)| *time);
-        let passed_through = history.recorded_through().max(last_started);
-        while let Some(time) = self.pending.pop_if(|time| Some(*time) <= passed_through) {
-            periods.entry(time).or_default().passed = Some(at);
-        }
-        for range in history.suspended().filter(|_| self.was_suspended) {
-            periods.range_mut(range).for_each(|(_, period)| period.was_suspended = true);
-        }
-        for (time, request) in history.unknown() {
-            let runs = periods.get_mut(&time).into_iter().flat_map(|period| &mut period.runs);
-            runs.filter(|run| run.request == request).for_each(|run| run.was_listed_as_unknown = true);
-        }
-        let listed = history.listed();
-        for time in self.version.history.listed().difference(&listed) {
-            periods.get_mut(time).unwrap().listed_since = None;
-        }
-        for time in listed {
-            let period = periods.entry(time).or_default();
-            period.listed_since.get_or_insert(at);
-            period.was_listed = true;
-        }
-        self.version = version;
+    fn upstream<'a>(&self, all: &'a BTreeMap<String, Self>) -> Option<&'a Ledger> {
+        Some(&all[self.ledger.version.after.as_ref()?].ledger)
     }
 
-    /// Each lost time is outstanding or dismissed, and no other time is outstanding.
-    fn check_set(&self, name: &str, cases: &mut Cases) -> Vec<Finding> {
-        let mut found = Vec::new();
-        for (&time, period) in &self.truth.periods {
-            let is_listed = period.listed_since.is_some();
-            match period.open_loss(!self.has_wanted_less) {
-                Some(loss) if is_listed || self.version.history.is_in_remainder(time) => {
-                    cases.count(loss.case, name, time);
+    /// Each lost time is outstanding, and no other time is.
+    fn check_set(&self, found: &mut Findings) {
+        let Self { name, ledger, report, .. } = self;
+        for (&time, period) in &ledger.periods {
+            if period.is_listed {
+                if let Some(case) = period.loss() {
+                    found.count(case, name, time);
+                } else if period.may_be_lost(|_| true) {
+                    found.count("outstanding in doubt", name, time);
+                } else if report.is_marked_unknown(time) && period.may_be_lost(|run| !run.may_be_hidden) {
+                    found.count("unknown result", name, time);
+                } else {
+                    found.blame(Invariant::OnlyLostTimes, self, time, "is outstanding");
                 }
-                Some(loss) if self.truth.was_dismissed(time, loss.at) => cases.count("dismissed", name, time),
-                Some(loss) => {
-                    let what = format!("{} is not outstanding after {loss:?}: {period:?}", text(time));
-                    found.push((Invariant::NoTimeForgotten, what));
+            } else if report.is_in_remainder(time) {
+                found.count("in the remainder", name, time);
+            } else if let Some(case) = period.loss().filter(|_| !ledger.is_under_way(time)) {
+                found.blame(Invariant::NoTimeForgotten, self, time, &format!("is not outstanding ({case})"));
+            } else if let Some(entered) = period.entered {
+                if period.has_success_since(ledger.faults.known_at(entered)) {
+                    found.count("repaired", name, time);
+                } else {
+                    found.blame(Invariant::NoTimeForgotten, self, time, "is no longer outstanding");
                 }
-                None if period.was_listed && period.is_repaired() => cases.count("repaired", name, time),
-                None if period.runs.iter().any(Run::is_unknown) => cases.count("unknown result", name, time),
-                None => {}
-            }
-            if is_listed && (period.is_repaired() || !period.may_be_lost(self.has_wanted_all)) {
-                found.push((Invariant::OnlyLostTimes, format!("{} is outstanding: {period:?}", text(time))));
+            } else if period.runs.iter().any(Run::is_called_off) {
+                found.count("called off", name, time);
             }
         }
-        found
     }
 
-    /// The request `id`, which has just been stored as done, has left out no time. No replica's clock was before
-    /// `earliest` when it decided that.
-    fn check_done(&self, name: &str, id: &str, schedule: Schedule<'_>, earliest: Wall) -> Option<Finding> {
-        let request = &self.truth.requests[id];
-        if request.kind == Kind::Backfill {
-            let has_run = |time: &Wall| {
-                let mut runs = self.truth.periods.get(time).into_iter().flat_map(|period| &period.runs);
-                runs.any(|run| run.request.as_deref() == Some(id))
-            };
-            let times = schedule(name, request.range.clone());
-            let was_rejected_as_future = !times.iter().any(has_run) && times.last() > Some(&earliest);
-            if was_rejected_as_future {
-                return None;
-            }
-            let time = times.into_iter().find(|time| !has_run(time))?;
-            return Some((Invariant::NoTimeForgotten, format!("backfill {id} is done without {}", text(time))));
+    fn check_start(&self, job: &JobVersion, found: &mut Findings) {
+        let (ledger, period) = (&self.ledger, &self.ledger.periods[&job.time]);
+        let mut blame = |invariant, what: &str| found.blame(invariant, self, job.time, &format!("{what} {}", job.name));
+        if !ledger.may_run(job.time) {
+            blame(Invariant::OnlyDueRuns, "is excluded or not scheduled, but has the Job");
         }
-        let (time, period) = self.truth.periods.range(request.range.clone()).find(|(time, period)| {
-            let was_outstanding = period.listed_since.is_some_and(|since| since <= request.made);
-            let has_had_run = period.runs.iter().any(|run| run.was_active_since(request.known_until));
-            was_outstanding
-                && !has_had_run
-                && (request.kind == Kind::Dismissal || !self.is_in_backfill(**time, request))
-        })?;
-        let what = format!("{:?} {id} is done and has left out {}: {period:?}", request.kind, text(*time));
-        Some((Invariant::Repetitions, what))
-    }
-
-    /// Whether a backfill of `time` has been open together with `request`.
-    fn is_in_backfill(&self, time: Wall, request: &Request) -> bool {
-        let mut backfills = self.truth.requests.iter().filter(|(_, other)| other.kind == Kind::Backfill);
-        backfills.any(|(id, other)| {
-            other.range.contains(&time)
-                && other.done.is_none_or(|done| done >= request.known_until)
-                && self.version.history.through(id) < Some(time)
-        })
-    }
-
-    /// A request starts each time once. So does the schedule, unless a fault has hidden a Job that a user deleted.
-    fn check_first_start(&self, name: &str, job: &JobVersion) -> Option<Finding> {
-        let runs = &self.truth.periods.get(&job.time)?.runs;
+        let is_wanted = job.request.is_some() || ledger.wants_all() == Wanted::Yes;
+        if is_wanted && !job.has_finalizer {
+            blame(Invariant::ResultKept, "is wanted, but there is no finalizer on");
+        }
+        // The schedule can repeat a run if a fault has hidden the Job, and a user has deleted it.
         let is_excused = |run: &Run| run.request.is_none() && run.may_be_hidden;
-        let earlier = runs.iter().find(|run| run.request == job.request && !is_excused(run))?;
-        Some((Invariant::AtMostOneJob, format!("{name} repeats {earlier:?}")))
+        if period.runs.iter().any(|run| run.request == job.request && !is_excused(run)) {
+            blame(Invariant::AtMostOneJob, "is started again by");
+        }
+        let request = job.request.as_ref().map(|id| &ledger.requests[id]);
+        let Some(repetition) = request.filter(|request| request.kind == Kind::Repetition) else { return };
+        let is_active = period.runs.iter().any(|run| run.end.is_none());
+        if is_active || !period.may_be_lost(|run| !run.may_be_hidden) || !repetition.range.contains(&job.time) {
+            blame(Invariant::Repetitions, "is repeated without need by");
+        }
+        found.count("repeated", &self.name, job.time);
     }
 
-    /// `failed A..B` starts only a lost time in its range for which no run is active.
-    fn check_repetition(&self, name: &str, job: &JobVersion) -> Option<Finding> {
-        let request = &self.truth.requests[job.request.as_ref()?];
-        let period = self.truth.periods.get(&job.time);
-        let is_right = match period {
-            // It has just been missed, and the history is not stored yet.
-            None => self.has_wanted_all,
-            Some(period) => {
-                let is_active = period.runs.iter().any(|run| run.end.is_none());
-                period.may_be_lost(self.has_wanted_all) && !period.is_repaired() && !is_active
+    /// A repetition or a dismissal that is done has left out no time that has been outstanding since it was made.
+    fn check_complete(&self, id: &str, request: &Request, listed: &BTreeSet<Wall>, found: &mut Findings) {
+        let ledger = &self.ledger;
+        if ledger.faults.is_near(request.made) {
+            found.count("request during a fault", &self.name, request.made as Wall);
+        }
+        let known = ledger.faults.known_at(request.made);
+        for (&time, period) in ledger.periods.range(request.range.clone()) {
+            let is_left = period.is_listed && period.entered <= Some(request.made) && listed.contains(&time);
+            let is_excused = match request.kind {
+                Kind::Dismissal => period.runs.iter().any(|run| run.end.is_some() && run.was_active_since(known)),
+                _ => {
+                    period.runs.iter().any(|run| run.was_active_since(known))
+                        || ledger.backfills_before(time, known).next().is_some()
+                }
+            };
+            if is_left && !is_excused {
+                found.blame(Invariant::Repetitions, self, time, &format!("is left out by {:?} {id}", request.kind));
             }
-        };
-        let what = || format!("{name} repeats {} without need: {period:?}", text(job.time));
-        (!is_right || !request.range.contains(&job.time)).then(|| (Invariant::Repetitions, what()))
-    }
-
-    /// Whether a dependent may run for `time`: it has succeeded here, or another success may stand in for it.
-    fn has_settled(&self, time: Wall) -> bool {
-        let Some(period) = self.truth.periods.get(&time) else { return false };
-        let is_given_up = self.truth.was_dismissed(time, 0) || period.runs.iter().any(Run::is_unknown);
-        let has_later_success = self.truth.periods.range(time..).any(|(_, later)| later.last_success().is_some());
-        period.last_success().is_some() || is_given_up && has_later_success
+        }
     }
 }

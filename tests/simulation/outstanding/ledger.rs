@@ -1,0 +1,388 @@
+//! The oracle's own account of one CronJob: which times its schedules and its requests want, and what their Jobs did.
+//!
+//! Where a race or a fault leaves the leader a choice, a time is [`Wanted::Maybe`], and both outcomes pass.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use super::faults::{Faults, STORED_WITHIN};
+use super::objects::{JobVersion, Kind, Version};
+use crate::engine::{Ms, Wall};
+
+/// What the policies say about a scheduled time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Slot {
+    /// Its run is due at this time, which includes the jitter.
+    Due(Wall),
+    /// The schedule skips it, but a backfill runs it.
+    Paused,
+    /// `exclude` or a calendar lists it, or its input.
+    Excluded,
+}
+
+/// The scheduled times of one version of a CronJob, from its oldest backfill to the end of the simulation.
+pub(crate) type Timetable = BTreeMap<Wall, Slot>;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Wanted {
+    #[default]
+    No,
+    Maybe,
+    Yes,
+}
+
+impl Wanted {
+    /// From the verdict of each version that the leader can have applied.
+    fn by(verdicts: impl Iterator<Item = bool>) -> Self {
+        let verdicts = verdicts.map(|is_wanted| if is_wanted { Self::Yes } else { Self::No });
+        verdicts.reduce(|one, other| if one == other { one } else { Self::Maybe }).unwrap_or_default()
+    }
+}
+
+/// The time between two edits of the schedule or the policies.
+struct Era {
+    timetable: Timetable,
+    wants_all: bool,
+    /// The scheduled times to which the leader can have applied it.
+    applies: RangeInclusive<Wall>,
+    /// From then on, every leader knows of the next era.
+    outdated: Ms,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum End {
+    Succeeded,
+    Failed,
+    /// The controller deleted the unfinished Job, for `Replace` or `max-duration`.
+    Stopped,
+    /// A user deleted the unfinished Job.
+    Deleted,
+    /// A dependent's backfill went on without a Job for the time.
+    PassedOver,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Run {
+    pub(super) job: String,
+    /// `None` for a run of the schedule.
+    pub(super) request: Option<String>,
+    /// Whether it leaves a debt unless it succeeds.
+    pub(super) wanted: Wanted,
+    /// Since when it has been still to start.
+    pub(super) asked: Ms,
+    pub(super) created: Ms,
+    /// When its Job was created, the leader knew of each success before this.
+    pub(super) known: Ms,
+    pub(super) end: Option<(Ms, End)>,
+    /// Whether its Job was deleted during a fault, so that the leader may never have seen how it ended.
+    pub(super) may_be_hidden: bool,
+}
+
+impl Run {
+    fn succeeded(&self) -> Option<Ms> {
+        self.end.filter(|(_, end)| *end == End::Succeeded).map(|(at, _)| at)
+    }
+
+    pub(super) fn is_called_off(&self) -> bool {
+        self.request.is_some() && self.wanted == Wanted::No && matches!(self.end, Some((_, End::Deleted)))
+    }
+
+    pub(super) fn was_active_since(&self, since: Ms) -> bool {
+        self.end.is_none_or(|(ended, _)| ended >= since)
+    }
+}
+
+/// One scheduled time.
+#[derive(Debug, Default)]
+pub(super) struct Period {
+    /// Whether the schedule wants it.
+    wanted: Wanted,
+    /// What a dismissal or a lost history has left of that.
+    at_most: Option<Wanted>,
+    /// When the schedule started this time or a later one.
+    pub(super) passed: Option<Ms>,
+    pub(super) runs: Vec<Run>,
+    /// When it last entered the outstanding times, unless it has been dismissed since.
+    pub(super) entered: Option<Ms>,
+    pub(super) is_listed: bool,
+    /// When it was last dismissed.
+    pub(super) dismissed: Option<Ms>,
+}
+
+impl Period {
+    /// Whether the schedule wants it and has not started it.
+    pub(super) fn unstarted(&self) -> Wanted {
+        let is_started = self.runs.iter().any(|run| run.request.is_none());
+        if is_started { Wanted::No } else { self.wanted.min(self.at_most.unwrap_or(Wanted::Yes)) }
+    }
+
+    pub(super) fn has_success_since(&self, since: Ms) -> bool {
+        self.runs.iter().any(|run| run.succeeded() >= Some(since))
+    }
+
+    pub(super) fn has_run_of(&self, id: &str) -> bool {
+        self.runs.iter().any(|run| run.request.as_deref() == Some(id))
+    }
+
+    /// Whether it is certain that the schedule still owes its first run.
+    pub(super) fn lacks_scheduled_run(&self) -> bool {
+        self.unstarted() == Wanted::Yes && !self.has_success_since(0)
+    }
+
+    /// The runs whose debt no success can have settled.
+    pub(super) fn owed_runs(&self) -> impl Iterator<Item = &Run> {
+        self.runs.iter().filter(|run| run.wanted == Wanted::Yes && !self.has_success_since(run.known))
+    }
+
+    /// How it has certainly been lost, as the name of a case that the oracle counts.
+    pub(super) fn loss(&self) -> Option<&'static str> {
+        let Some((run, (_, end))) = self.owed_runs().filter_map(|run| Some((run, run.end?))).last() else {
+            return (self.passed.is_some() && self.lacks_scheduled_run()).then_some("missed");
+        };
+        Some(match (&run.request, end) {
+            (None, End::Stopped) => "stopped run",
+            (None, End::Deleted) => "deleted run",
+            (None, _) => "failed run",
+            (Some(_), End::Stopped) => "stopped backfill",
+            (Some(_), End::Deleted) => "deleted backfill",
+            (Some(_), End::PassedOver) => "passed over by a backfill",
+            (Some(_), _) => "failed backfill",
+        })
+    }
+
+    /// Whether it can be lost, for a leader that knows only of the successes that `is_seen` accepts.
+    pub(super) fn may_be_lost(&self, is_seen: impl Fn(&Run) -> bool) -> bool {
+        let is_settled = |since| self.runs.iter().any(|run| run.succeeded() >= Some(since) && is_seen(run));
+        let is_lost = |run: &Run| run.wanted != Wanted::No && run.end.is_some() && !is_settled(run.created + 1);
+        self.unstarted() != Wanted::No && !is_settled(0) || self.runs.iter().any(is_lost)
+    }
+
+    /// A dismissal has been carried out by a leader that knew of all that had happened before `known`. A first run that
+    /// is active stays owed.
+    pub(super) fn dismiss(&mut self, at: Ms, known: Ms) {
+        if !self.is_listed && !self.may_be_lost(|run| !run.was_active_since(known) && !run.may_be_hidden) {
+            return;
+        }
+        let is_listed = self.is_listed;
+        let left = |lost: Option<Ms>| match lost {
+            Some(lost) if is_listed && lost < known => Wanted::No,
+            _ => Wanted::Maybe,
+        };
+        self.at_most = Some(left(self.passed).min(self.at_most.unwrap_or(Wanted::Yes)));
+        for run in &mut self.runs {
+            run.wanted = run.wanted.min(left(run.end.map(|(at, _)| at)));
+        }
+        (self.entered, self.dismissed) = (None, Some(at));
+    }
+}
+
+/// A request with a range.
+#[derive(Clone)]
+pub(super) struct Request {
+    pub(super) kind: Kind,
+    pub(super) range: RangeInclusive<Wall>,
+    pub(super) made: Ms,
+    pub(super) removed: Option<Ms>,
+    /// The last time that it has dealt with, and when it was done, according to its stored progress.
+    pub(super) through: Option<Wall>,
+    pub(super) done: Option<Ms>,
+}
+
+impl Request {
+    pub(super) fn was_open_since(&self, since: Ms) -> bool {
+        self.done.into_iter().chain(self.removed).all(|closed| closed >= since)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Ledger {
+    pub(super) faults: Faults,
+    /// The present version.
+    pub(super) version: Version,
+    eras: Vec<Era>,
+    pub(super) periods: BTreeMap<Wall, Period>,
+    pub(super) requests: BTreeMap<String, Request>,
+}
+
+impl Ledger {
+    pub(super) fn new(faults: Faults) -> Self {
+        Self { faults, ..Self::default() }
+    }
+
+    /// Whether it has always had `missed-runs: all`, at times, or never.
+    pub(super) fn wants_all(&self) -> Wanted {
+        Wanted::by(self.eras.iter().map(|era| era.wants_all))
+    }
+
+    pub(super) fn on_version(&mut self, at: Ms, version: Version, timetable: impl FnOnce() -> Timetable) {
+        if version.rules != self.version.rules {
+            self.begin_era(at, &version, timetable());
+        }
+        for (id, (kind, range)) in version.requests.clone() {
+            self.requests.entry(id).or_insert(Request {
+                kind,
+                range,
+                made: at,
+                removed: None,
+                through: None,
+                done: None,
+            });
+        }
+        for id in self.version.requests.keys().filter(|id| !version.requests.contains_key(*id)) {
+            self.requests.get_mut(id).unwrap().removed = Some(at);
+            // The leader can see this before a deletion that came first, and then calls that run off.
+            for run in self.periods.values_mut().flat_map(|period| &mut period.runs) {
+                if let Some((deleted, End::Deleted)) = run.end
+                    && run.request.as_ref() == Some(id)
+                    && at <= self.faults.stored_by(deleted)
+                {
+                    run.wanted = run.wanted.min(Wanted::Maybe);
+                }
+            }
+        }
+        self.version = version;
+    }
+
+    fn begin_era(&mut self, at: Ms, version: &Version, timetable: Timetable) {
+        // Policies judge all that is pending. So does a schedule, if the leader cannot know when it was edited.
+        let mut after = version.last_run;
+        if let Some(previous) = self.eras.last_mut() {
+            previous.outdated = self.faults.stored_by(at);
+            // A clock that was ahead has used up the previous schedule's times in advance.
+            previous.applies = *previous.applies.start()..=self.faults.walls(0..=previous.outdated).1;
+            let is_rescheduled = !previous.timetable.keys().eq(timetable.keys());
+            if is_rescheduled && !self.faults.may_be_unseen(at) {
+                after = after.max(self.faults.walls(self.faults.known_at(at)..=previous.outdated).0);
+            }
+        }
+        for time in timetable.keys() {
+            self.periods.entry(*time).or_default();
+        }
+        let applies = after + 1..=Wall::MAX;
+        self.eras.push(Era { timetable, wants_all: version.wants_all, applies, outdated: Ms::MAX });
+
+        let wants_all = self.wants_all();
+        for (time, period) in &mut self.periods {
+            let eras = self.eras.iter().filter(|era| era.applies.contains(time));
+            let is_due = Wanted::by(eras.map(|era| matches!(era.timetable.get(time), Some(Slot::Due(_)))));
+            period.wanted = is_due.min(wants_all);
+            for run in period.runs.iter_mut().filter(|run| run.request.is_none() && wants_all == Wanted::Maybe) {
+                run.wanted = Wanted::Maybe;
+            }
+        }
+    }
+
+    pub(super) fn on_start(&mut self, at: Ms, job: &JobVersion) {
+        let (wanted, asked) = match job.request.as_ref().map(|id| &self.requests[id]) {
+            Some(request) if request.kind == Kind::Backfill => (Wanted::Yes, request.made),
+            Some(_) => (Wanted::Yes, at),
+            None if self.periods[&job.time].lacks_scheduled_run() => (self.wants_all(), 0),
+            None => (self.wants_all(), at),
+        };
+        if job.request.is_none() {
+            self.pass(at, job.time);
+        }
+        // Unless its Jobs may overlap, the leader has waited for the end of each earlier one.
+        let known = if self.version.allows_overlap { self.faults.known_at(at) } else { at + 1 };
+        let (name, request) = (job.name.clone(), job.request.clone());
+        let run = Run { job: name, request, wanted, asked, created: at, known, ..Run::default() };
+        self.periods.get_mut(&job.time).unwrap().runs.push(run);
+    }
+
+    /// The schedule is not going to start any more times up to `through`.
+    pub(super) fn pass(&mut self, at: Ms, through: Wall) {
+        for (time, period) in self.periods.range_mut(..=through).filter(|(_, period)| period.passed.is_none()) {
+            period.passed = Some(at);
+            if self.faults.may_be_forgotten(self.faults.elapsed_at(*time).min(at)..=at) {
+                period.at_most.get_or_insert(Wanted::Maybe);
+            }
+        }
+    }
+
+    pub(super) fn on_job(&mut self, at: Ms, job: &JobVersion, end: Option<End>, is_deleted: bool) {
+        let runs = &mut self.periods.get_mut(&job.time).unwrap().runs;
+        let run = runs.iter_mut().rfind(|run| run.job == job.name).unwrap();
+        run.may_be_hidden |= is_deleted && self.faults.is_near(at);
+        let (None, Some(end)) = (run.end, end) else { return };
+        run.end = Some((at, end));
+        if self.faults.may_be_forgotten(run.created..=at) {
+            run.wanted = run.wanted.min(Wanted::Maybe);
+        }
+        let removed = run.request.as_ref().and_then(|id| self.requests[id].removed);
+        if let (End::Deleted, Some(removed)) = (end, removed) {
+            let is_called_off = !run.may_be_hidden && removed.max(run.created) + STORED_WITHIN <= at;
+            run.wanted = run.wanted.min(if is_called_off { Wanted::No } else { Wanted::Maybe });
+        }
+    }
+
+    /// When the present policies start the run for `time`.
+    pub(super) fn slot(&self, time: Wall) -> Option<Slot> {
+        self.eras.last()?.timetable.get(&time).copied()
+    }
+
+    /// Whether any version has had `time` in its schedule, and has not excluded it.
+    pub(super) fn may_run(&self, time: Wall) -> bool {
+        self.eras.iter().any(|era| era.timetable.get(&time).is_some_and(|slot| *slot != Slot::Excluded))
+    }
+
+    /// Whether a backfill that has `time` in its range asks for it.
+    pub(super) fn asks_for(&self, backfill: &Request, time: Wall) -> Wanted {
+        let eras = self.eras.iter().filter(|era| era.outdated >= backfill.made);
+        Wanted::by(eras.map(|era| era.timetable.get(&time).is_some_and(|slot| *slot != Slot::Excluded)))
+    }
+
+    /// The backfills that have been open at or after `since`, and have not come to `time`.
+    pub(super) fn backfills_before(&self, time: Wall, since: Ms) -> impl Iterator<Item = &Request> {
+        let open = self.requests.iter().filter(move |(id, request)| {
+            request.kind == Kind::Backfill
+                && request.range.contains(&time)
+                && request.was_open_since(since)
+                && request.through < Some(time)
+                && !self.periods[&time].has_run_of(id)
+        });
+        open.map(|(_, request)| request)
+    }
+
+    /// Whether a run for `time` is active, or can be still to start.
+    pub(super) fn is_under_way(&self, time: Wall) -> bool {
+        let period = &self.periods[&time];
+        period.runs.iter().any(|run| run.end.is_none())
+            || period.passed.is_none() && period.unstarted() != Wanted::No
+            || self.backfills_before(time, Ms::MAX).next().is_some()
+    }
+
+    /// Whether `time` has certainly been owed or still to start from `since` until now.
+    pub(super) fn has_owed_since(&self, time: Wall, since: Ms) -> bool {
+        let period = &self.periods[&time];
+        let mut backfills = self.backfills_before(time, Ms::MAX);
+        period.lacks_scheduled_run()
+            || period.owed_runs().any(|run| run.asked < since)
+            || backfills.any(|backfill| backfill.made < since && self.asks_for(backfill, time) == Wanted::Yes)
+    }
+
+    /// The scheduled time before `time`, by each schedule that has had `time`.
+    pub(super) fn previous_times(&self, time: Wall) -> impl Iterator<Item = Wall> {
+        let eras = self.eras.iter().filter(move |era| era.timetable.contains_key(&time));
+        eras.filter_map(move |era| era.timetable.range(..time).next_back().map(|(previous, _)| *previous))
+    }
+
+    /// The newest scheduled time up to `time`, by each schedule that it has had.
+    pub(super) fn newest_times(&self, time: Wall) -> impl Iterator<Item = Wall> {
+        self.eras.iter().filter_map(move |era| era.timetable.range(..=time).next_back().map(|(newest, _)| *newest))
+    }
+
+    pub(super) fn has_success_from(&self, time: Wall) -> bool {
+        self.periods.range(time..).any(|(_, period)| period.has_success_since(0))
+    }
+
+    /// Whether this upstream can have kept a dependent's `time` pending at or after `since`.
+    pub(super) fn may_hold(&self, time: Wall, since: Ms) -> bool {
+        !self.has_success_from(time + 1)
+            || self.is_busy_since(since)
+            || self.requests.values().any(|request| request.was_open_since(since))
+    }
+
+    pub(super) fn is_busy_since(&self, since: Ms) -> bool {
+        self.periods.values().flat_map(|period| &period.runs).any(|run| run.was_active_since(since))
+    }
+}
