@@ -12,8 +12,8 @@ use super::trigger::blocker;
 use crate::api::rfc3339;
 use crate::client::FieldOwners;
 use crate::mask::Mask;
-use crate::model::{Environment, Outstanding, Policy, WallTime};
-use crate::plan::{Budget, PREFIX, Plan, Prospect, UserTime};
+use crate::model::{Environment, Outstanding, Policy, Reason, WallTime};
+use crate::plan::{Budget, MAX_BACKFILL_RUNS, PREFIX, Plan, Prospect, RequestKind, UserTime};
 use crate::query::{CronJobRecord, CronJobSnapshot, text};
 
 const ONLY_ADOPTED: &str = "Outstanding times can be run or dismissed only while cronjob-controller runs the CronJob";
@@ -124,9 +124,31 @@ impl Target<'_> {
         Ok(())
     }
 
+    /// Says what the upstreams do to the runs that a request of this `kind` has for `times`.
+    fn warn_of_upstreams(&self, kind: RequestKind, times: &[WallTime]) {
+        if self.snapshot.after().is_empty() {
+            return;
+        }
+        let upstreams = self.snapshot.after().join(" and ");
+        self.report.info(format!("Each run waits until {upstreams} has succeeded for the times that it needs."));
+        let mut groups: BTreeMap<String, Vec<WallTime>> = BTreeMap::new();
+        for (at, obstacle) in self.snapshot.backfill_obstacles(self.as_of, kind, times) {
+            let upstream = obstacle.cause.upstream().map_or("", |name| name);
+            let effect = match (obstacle.cause.reason, obstacle.is_final) {
+                (Reason::UpstreamSkipped, _) => format!("left out, because {upstream} excludes an input"),
+                (_, true) => format!("left out and outstanding, because an input is outstanding for {upstream}"),
+                (_, false) => format!("held until {upstream} has succeeded for an input"),
+            };
+            groups.entry(effect).or_default().push(at);
+        }
+        for (effect, times) in groups {
+            self.warn(&format!("{}, will be {effect}", self.describe_times(&times, "run")));
+        }
+    }
+
     /// Warns of times in `range` that no command can name one by one. `advice` says what to do about them.
     fn warn_of_unlisted(&self, set: &Outstanding, range: &RangeInclusive<WallTime>, advice: &str) {
-        if let Some(rest) = set.remainder().filter(|rest| rest.first <= *range.end() && *range.start() <= rest.last) {
+        if let Some(rest) = set.remainder().filter(|rest| rest.overlaps(range)) {
             let rest = rest.describe(|at| text::timestamp(at, self.snapshot.zone(self.as_of)));
             self.warn(&format!("some outstanding times are not listed: {rest}. {advice}"));
         }
@@ -147,6 +169,7 @@ pub(crate) async fn backfill(
     let times =
         times.map_err(|why| anyhow!("cannot backfill from {} to {}: {why}", target.time(from), target.time(to)))?;
     target.request_backfill(&range_text(times[0], times[times.len() - 1]), &times, parameters, |_| true).await?;
+    target.warn_of_upstreams(RequestKind::Run, &times);
     Ok(times)
 }
 
@@ -185,11 +208,7 @@ pub(crate) async fn backfill_failed(
         target.announce(&why_nothing_is_requested(&target.snapshot.plan(as_of), &range));
         return Ok(Vec::new());
     }
-    if plan.cronjob().needs_every_time() && !snapshot.after().is_empty() {
-        target
-            .report
-            .info(format!("Each run waits until {} has succeeded for its time.", snapshot.after().join(" and ")));
-    }
+    target.warn_of_upstreams(RequestKind::Failed, &times[..times.len().min(MAX_BACKFILL_RUNS)]);
     Ok(times)
 }
 

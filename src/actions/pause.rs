@@ -12,7 +12,7 @@ use crate::api::wire;
 use crate::client::{CommandScope, FieldOwners, FieldPath, Suspect, find_leader, is_created_by_built_in, is_readopted};
 use crate::model::{Adoption, StoredHistory, WallTime};
 use crate::plan::PREFIX;
-use crate::query::{CronJobRecord, DueRuns, text};
+use crate::query::{CronJobRecord, DueRuns, TooOld, text};
 
 const PAUSE_UNTIL: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/pause-until"]);
 const RESUME: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/resume"]);
@@ -96,6 +96,9 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<ChangedCro
         if let Some(due_runs) = target.snapshot.due_after_resume(target.as_of) {
             warn_of_due_runs(target, &due_runs);
         }
+        if let Some(times) = target.snapshot.too_old_after_resume(target.as_of) {
+            warn_of_old_times(target, &times);
+        }
     }
     let jobs = target.snapshot.jobs.iter().flatten().map(|job| job.job.clone()).collect();
     Ok(ChangedCronJob { cronjob: CronJobRecord::clone(&target.snapshot.cronjob), jobs })
@@ -111,6 +114,18 @@ fn warn_of_due_runs(target: &Target<'_>, due: &DueRuns) {
             "{count} runs, scheduled for {first} to {last}, are still due. The first {starts} {when}, and the others follow"
         ),
     });
+}
+
+fn warn_of_old_times(target: &Target<'_>, times: &TooOld) {
+    let [first, last] = [times.first, times.last].map(|at| text::time(at, target.snapshot.zone(target.as_of)));
+    let about = if times.is_estimate { "about " } else { "" };
+    let (subject, them) = match times.count {
+        1 => (format!("1 scheduled time, {first}, is"), "it"),
+        count => (format!("{about}{count} scheduled times, {first} to {last}, are"), "them"),
+    };
+    let will = if target.is_dry_run() { "would" } else { "will" };
+    let command = target.client.invocation.own(&format!("backfill {} --failed", target.snapshot.cronjob.arguments()));
+    target.warn(&format!("{subject} too old to start, and {will} be outstanding. To run {them}: {command}"));
 }
 
 /// Sends `patch`, and records the previous managers of the pause fields that it sets.

@@ -23,7 +23,7 @@ use crate::query::{CronJobSnapshot, CronJobSummary, Explanation, Run, RunBy, tex
 
 const NEXT_RUNS: usize = 5;
 const MAX_RUNS: usize = 200;
-const MAX_OUTSTANDING_TIMES: usize = 31;
+const MAX_LISTED_TIMES: usize = 31;
 
 /// The run that the URL selects, by its scheduled time or by the name of its Job.
 pub(super) struct RunSelection {
@@ -143,7 +143,7 @@ pub(super) async fn page(
         runs,
         omitted_runs: omitted.len(),
         next: snapshot.starts(as_of).take(NEXT_RUNS).collect(),
-        outstanding_times: outstanding.take(MAX_OUTSTANDING_TIMES).collect(),
+        outstanding_times: outstanding.take(MAX_LISTED_TIMES).collect(),
         facts: facts(&snapshot, &explanation.cron_job),
     };
     respond(StatusCode::OK, &page)

@@ -80,6 +80,10 @@ pub(crate) struct Run {
     /// Why the run failed. For a running one, what keeps it from making progress, or why its last attempt failed.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "serialize_cause")]
     pub(crate) cause: Option<Diagnosis>,
+    /// How many of its scheduled times are outstanding now. It is 0 if the run failed or was missed, and its time was
+    /// wanted and is not outstanding any more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) outstanding: Option<u32>,
     pub(crate) source: RunSource,
     /// Whether the outcome is `Running` although no container has started.
     #[serde(skip)]
@@ -118,6 +122,7 @@ impl Run {
             duration_seconds: None,
             start_seconds: None,
             cause: None,
+            outstanding: None,
             source,
             is_pending: false,
         }

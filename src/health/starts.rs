@@ -129,11 +129,24 @@ impl Facts<'_> {
         if !is_overdue {
             return None;
         }
+        if self.is_catching_up(timer) {
+            return Some(HealthReason::about(Health::Waiting, "Earlier runs are catching up".to_owned(), newest));
+        }
         let mut message = format!("A run was due {}, and none has started", text::relative(due_since, self.now));
         if let Some(moved) = self.queue_moved {
             message += &format!(". Its controller last worked on such a run {}", text::relative(moved, self.now));
         }
         Some(HealthReason::new(Health::Overdue, message, scheduled_time))
+    }
+
+    /// Whether an earlier time has only just got its Job. Under `missed-runs: all`, the later ones have waited behind it.
+    fn is_catching_up(&self, timer: &mut Timer) -> bool {
+        if !self.is_ours || !self.cronjob.needs_every_time() {
+            return false;
+        }
+        let Some(last) = self.scheduled().find(|run| run.job_name.is_some()) else { return false };
+        let is_not_cached_yet = last.outcome == RunOutcome::Running && last.delay_seconds.is_none();
+        is_not_cached_yet || !timer.has_passed(last.created() + GRACE)
     }
 
     /// A sentence about the active `run` that keeps later ones from starting.

@@ -5,11 +5,13 @@
 //! scheduled time plus the offset of the annotation `jitter`. It is *pending* once its start time has come, if it is
 //! scheduled after the last run.
 //!
-//! The submodule `search` finds runs among excluded times, `requests` finds those of a backfill, and `group` tells
-//! whether a run is time-sensitive. The rules that comments name, such as `edit-floor`, are the differences from
+//! The submodule `search` finds runs among excluded times, `requests` finds those of a backfill, `passed` lists
+//! those that get no run, and `group` tells whether a run is time-sensitive.
+//! The rules that comments name, such as `edit-floor`, are the differences from
 //! upstream that `docs/parity.md` lists.
 
 mod group;
+mod passed;
 mod requests;
 mod search;
 
@@ -134,6 +136,11 @@ impl PendingRuns {
         });
     }
 
+    /// Applies the exclusions of `cronjob` and of its `calendar` to the pending runs of a schedule that it had before.
+    pub(super) fn with_exclusions(self, cronjob: &CronJobObject, calendar: Option<Arc<Exclusions>>) -> Self {
+        Self { policy: cronjob.policy.clone(), calendar, ..self }
+    }
+
     /// Records that the jitter was `former` until an edit at the time `until`. A run that was waiting for the former
     /// offset gets a start time no earlier than the edit, so that lowering the jitter does not make it miss its
     /// deadline.
@@ -230,6 +237,11 @@ impl PendingRuns {
         let listed = || self.lists().find(|(_, list)| list.contains(at, self.zone())).map(|(reason, _)| reason);
         let frozen = || self.starts_in_freeze(at).then_some(Reason::Calendar);
         self.bound(at).map(|(reason, _)| reason).or_else(listed).or_else(frozen)
+    }
+
+    /// Whether `exclude` or the calendar lists the scheduled time `at`, so that a backfill leaves it out too.
+    pub(crate) fn is_listed(&self, at: WallTime) -> bool {
+        self.lists().any(|(_, list)| list.contains(at, self.zone())) || self.is_frozen(at)
     }
 
     fn freezes(&self) -> Option<&Exclusions> {

@@ -34,7 +34,8 @@ pub(crate) fn can_release(job: &Job, owner: Option<&CronJob>) -> bool {
 pub(crate) fn result_is_unstored(job: &Job, owner: &CronJobObject) -> bool {
     let Some(run) = job.run_of(&owner.key.name).and_then(|at| FinishedRun::of(at, job)) else { return false };
     let history = owner.history.get();
-    owns(owner, job) && !owner.deleting && history.lacks(&run) && history.was_never_trimmed(&run)
+    let is_owed = history.log.owed.as_ref().is_some_and(|owed| owed.time_in_minute_of(run.at).is_some());
+    owns(owner, job) && !owner.deleting && (is_owed || history.lacks(&run) && history.was_never_trimmed(&run))
 }
 
 /// Like [`can_release`], but the Job of a manual run or a backfill also keeps the finalizer until the run history

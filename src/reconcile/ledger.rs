@@ -76,6 +76,8 @@ pub(super) enum Observation {
     Closed,
     /// It belongs to a run request (a manual run or a backfill), and has a Job.
     RequestStarted { request: RunRequest, is_last: bool },
+    /// It belongs to a backfill, and gets no Job because of an upstream.
+    RequestLeftOut(RunRequest),
     /// The run request starts no further run.
     RequestClosed(RunRequest),
     /// It is the newest pending run, and its starting deadline has passed.
@@ -162,6 +164,14 @@ impl RunLedger {
                 (progress.through, progress.done) = (Some(at), is_last);
                 progress.active.push(at);
                 if progress.is_backfill && !request.env.is_empty() {
+                    progress.variables_from.get_or_insert(at);
+                }
+            }
+            Observation::RequestLeftOut(request) => {
+                let progress = self.journal.edit_and_flush().progress_mut(&request.id);
+                (progress.hash, progress.is_backfill, progress.through) = (request.hash, true, Some(at));
+                progress.left_out = progress.left_out.saturating_add(1);
+                if !request.env.is_empty() {
                     progress.variables_from.get_or_insert(at);
                 }
             }

@@ -101,7 +101,9 @@ impl Protection {
         let has_request = cronjob.policy().requests.iter().any(|request| is_open(&request.id));
         // The finalizer makes a deletion behave like a foreground one, so the Job keeps its pool slot while it has
         // Pods.
-        let is_held = has_request || cronjob.policy().pool.is_some();
+        let is_in_pool = cronjob.policy().pool.is_some();
+        // A time whose result is unknown stays outstanding.
+        let is_held = has_request || is_in_pool || cronjob.needs_every_time();
         let ttl_s = if is_held || beside_built_in && keeps_none { Some(0) } else { cronjob.job_ttl_s };
         ttl_s.is_some_and(|ttl_s| u64::from(ttl_s) < short_ttl.as_secs())
     }

@@ -39,7 +39,7 @@ mod observed;
 mod old_jobs;
 mod outcomes;
 mod outputs;
-mod outstanding;
+mod owed;
 mod persist;
 mod phase;
 mod preconditions;

@@ -9,8 +9,8 @@ use serde_json::json;
 
 use crate::api::history::{decode_history, encode_history};
 use crate::model::{
-    FinishedRun, History, JobResult, Loss, MAX_OUTSTANDING, Outstanding, Reason, Remainder, SkippedRuns, StoredHistory,
-    WallTime, timestamp,
+    FinishedRun, History, JobResult, Loss, MAX_LISTED, Outstanding, Reason, Remainder, RunKey, SkippedRuns,
+    UnreadableField, WallTime, timestamp,
 };
 
 fn minute(index: i64) -> WallTime {
@@ -18,7 +18,7 @@ fn minute(index: i64) -> WallTime {
 }
 
 fn loss() -> Loss {
-    Loss::missed(minute(0), minute(1))
+    Loss::missed(RunKey::scheduled(minute(0)), minute(1))
 }
 
 fn set_of(minutes: impl IntoIterator<Item = i64>) -> Outstanding {
@@ -49,7 +49,7 @@ impl Expected {
     fn check(&mut self, set: &Outstanding, context: &str) {
         let times = Vec::from_iter(set.times());
         if times.len() < self.listed.len() {
-            assert!(times.len() == MAX_OUTSTANDING || set.series().len() == 100, "{context}");
+            assert!(times.len() == MAX_LISTED || set.listed().series().len() == 500, "{context}");
             let kept = self.listed.split_off(&times[0]);
             self.overflowed.extend(std::mem::replace(&mut self.listed, kept));
         }
@@ -109,8 +109,8 @@ fn the_set_agrees_with_a_plain_one_through_encoding_and_overflow() {
                 assert_eq!(set.contains(at), expected.listed.contains(&at), "{context}");
             }
             assert!(expected.overflowed.iter().step_by(97).all(|at| set.may_contain(*at)), "{context}");
-            full_of_series += usize::from(set.series().len() == 100);
-            full_of_times += usize::from(expected.listed.len() == MAX_OUTSTANDING);
+            full_of_series += usize::from(set.listed().series().len() == 500);
+            full_of_times += usize::from(expected.listed.len() == MAX_LISTED);
             emptied += usize::from(set.was_dismissed());
         }
     }
@@ -129,7 +129,15 @@ fn the_stored_form_is_read_and_written_without_loss() {
     );
     let empty = r#"{"v":1,"uid":"u","outstanding":{},"runs":[]}"#;
     let dismissed = r#"{"v":1,"uid":"u","outstanding":{"dismissed":true},"runs":[]}"#;
-    for (text, count) in [(with_times, 15), (empty, 0), (dismissed, 0)] {
+    let with_owed = concat!(
+        r#"{"v":1,"uid":"u","requests":[{"id":"r","hash":1,"backfill":true,"done":true,"active":["2026-02-03T08:00:00Z"],"#,
+        r#""settled":["2026-02-03T08:00:00Z"],"leftOut":2}],"outstanding":{"remainder":["2026-03-01T00:00:00Z","#,
+        r#""2026-03-01T00:00:00Z",1],"lastLoss":{"run":{"at":"2026-03-01T00:00:00Z"},"time":"2026-03-01T00:00:00Z"}},"#,
+        r#""owed":{"started":"PKDzig4CAw","through":"2026-03-01T00:02:00Z","passed":"PKDzig4AAQ","completed":"PKDzig4AAQ","#,
+        r#""succeeded":"2026-03-01T00:00:00Z","excluded":"PKDzig4FAA","excludedAfter":"2026-02-01T00:00:00Z","#,
+        r#""formerGap":3600},"runs":[]}"#,
+    );
+    for (text, count) in [(with_times, 15), (with_owed, 1), (empty, 0), (dismissed, 0)] {
         let history = decode_history(text, &"u".into());
         assert_eq!(history.get().log.outstanding.as_ref().map(Outstanding::count), Some(count));
         assert_eq!(encode_history(history.get(), &"u".into()), text);
@@ -137,7 +145,7 @@ fn the_stored_form_is_read_and_written_without_loss() {
 }
 
 #[test]
-fn a_set_that_is_inconsistent_or_too_large_makes_the_history_corrupt() {
+fn a_set_that_is_inconsistent_or_too_large_becomes_a_remainder_and_leaves_the_rest_readable() {
     for times in [
         json!([[minute(0), minute(1), 0]]),
         json!([[minute(1), minute(0), 2]]),
@@ -149,18 +157,69 @@ fn a_set_that_is_inconsistent_or_too_large_makes_the_history_corrupt() {
         json!([[minute(0), minute(1), u32::MAX]]),
     ] {
         let loss = json!({"run": {"at": minute(0)}, "time": minute(0)});
-        let text = json!({"v": 1, "uid": "u", "runs": [], "outstanding": {"times": times, "lastLoss": loss}});
-        let StoredHistory::Corrupt(why) = decode_history(&text.to_string(), &"u".into()) else { panic!("{times}") };
-        assert!(why.contains("the field outstanding"), "{why}");
+        let text =
+            json!({"v": 1, "uid": "u", "failures": 2, "runs": [], "outstanding": {"times": times, "lastLoss": loss}});
+        let stored = decode_history(&text.to_string(), &"u".into());
+        let History { scheduling, log, .. } = stored.get();
+        assert_eq!((scheduling.consecutive_failures, log.unreadable_field), (2, Some(UnreadableField::Outstanding)));
+        let set = log.outstanding.as_ref().unwrap();
+        assert!(set.listed().is_empty() && set.may_contain(minute(0)), "{times}");
     }
 }
 
-/// The history may have 16 KiB, and its other parts need less than 10.
 #[test]
-fn the_largest_set_takes_less_than_6_kib() {
-    let set = set_of((0..200).flat_map(|day| (0..100).map(move |index| day * 1440 + index)));
-    assert_eq!((set.series().len(), set.count()), (100, 20_000));
-    assert!(encoded(&set).len() < 6 * 1024, "{}", encoded(&set).len());
+fn unreadable_owed_times_leave_the_rest_readable() {
+    let huge = "PP///////////wD///////////8AAQ";
+    for owed in [json!(7), json!({"started": "?"}), json!({"started": "PAEB"}), json!({"passed": huge})] {
+        let text = json!({"v": 1, "uid": "u", "failures": 2, "runs": [], "owed": owed});
+        let stored = decode_history(&text.to_string(), &"u".into());
+        let History { scheduling, log, .. } = stored.get();
+        let read = (scheduling.consecutive_failures, &log.owed, log.unreadable_field);
+        assert_eq!(read, (2, &None, Some(UnreadableField::Owed)), "{owed}");
+    }
+}
+
+/// 1,000 times at random seconds of this many days.
+fn scattered(days: i64) -> Outstanding {
+    let mut rng = StdRng::seed_from_u64(1);
+    let mut set = Outstanding::default();
+    let second = |index: i64| index * days * 86 + rng.random_range(0..days * 86);
+    set.add((0..1000).map(second).map(|second| minute(0) + TimeDelta::seconds(second)), loss());
+    set
+}
+
+#[test]
+fn any_1000_times_stay_listed_in_less_than_8_kib() {
+    let mut rng = StdRng::seed_from_u64(1);
+    let failures = set_of((0..1000).filter(|_| rng.random_bool(0.28)));
+    for set in [failures, scattered(1), scattered(50 * 365)] {
+        assert!(set.remainder().is_none() && set.listed().series().len() > 100);
+        assert_eq!(round_trip(&set), set);
+        assert!(encoded(&set).len() < 8 * 1024, "{}", encoded(&set).len());
+    }
+}
+
+/// That release knows only `times`, with at most 100 series, and `remainder`.
+#[test]
+fn release_0_10_0_reads_the_overflow_as_a_remainder() {
+    for set in [scattered(1), scattered(50 * 365), set_of((0..1000).filter(|minute| minute % 7 < 3))] {
+        let mut record: serde_json::Value = encoded(&set).parse().unwrap();
+        assert!(record["outstanding"]["times"].as_array().map_or(0, Vec::len) <= 100);
+        record["outstanding"].as_object_mut().unwrap().remove("overflow").unwrap();
+        let old = decode_history(&record.to_string(), &"u".into()).get().log.outstanding.clone().unwrap();
+        assert_eq!(old.count(), set.count());
+        assert!(set.times().all(|at| old.may_contain(at)));
+    }
+}
+
+#[test]
+fn a_history_that_would_be_too_long_to_read_lists_fewer_times() {
+    let mut history = History::default();
+    history.log.outstanding = Some(scattered(50 * 365));
+    let size = |history: &History| encode_history(history, &"u".into()).len() + 12 * 1024;
+    history.fit(size);
+    let set = history.log.outstanding.as_ref().unwrap();
+    assert!(size(&history) <= History::MAX_BYTES && !set.listed().is_empty() && set.count() == 1000);
 }
 
 #[test]

@@ -29,7 +29,7 @@ pub(in crate::cli) struct BackfillArgs {
     /// End of the range. A day is included whole.
     #[arg(long, value_name = "TIME", default_value = "now")]
     to: When,
-    /// Run only the outstanding times: those whose backfill failed, or that failed or were missed under missed-runs: all.
+    /// Run only the outstanding times: those of a backfill, or of missed-runs: all, that have had no success.
     #[arg(long)]
     failed: bool,
     #[command(flatten)]

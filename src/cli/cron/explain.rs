@@ -82,7 +82,10 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let line =
         |Advice { text, command, .. }| command.into_iter().fold(text, |text, command| format!("{text}: {command}"));
     let add_problem = |fields: &mut Fields, run: &Run| {
-        fields.add("Last problem", [format!("{}: {}", run.outcome, times(run))].into_iter().chain(run.message.clone()));
+        fields.add(
+            "Last problem",
+            [format!("{}: {}{}", run.outcome, times(run), settled_note(run))].into_iter().chain(run.message.clone()),
+        );
         fields.add_output(run);
     };
     last_problem.iter().filter(|_| is_about_last_problem).for_each(|run| add_problem(&mut fields, run));
@@ -91,6 +94,11 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     last_problem.iter().filter(|_| !is_about_last_problem).for_each(|run| add_problem(&mut fields, run));
     fields.add("Notes", notes);
     Ok(terminal::table(fields.0)?)
+}
+
+/// What to add to the outcome of `run` if its time has succeeded since or was dismissed.
+fn settled_note(run: &Run) -> &'static str {
+    if run.outstanding == Some(0) { "; not outstanding any more" } else { "" }
 }
 
 /// The rows of the output, each with a label and a value.
@@ -120,7 +128,7 @@ impl Fields {
             (RunOutcome::Upcoming, _) if run.reason.is_some() => "; as things stand, it will not start".to_owned(),
             _ => String::new(),
         };
-        self.add_cell("Outcome", (outcome + &detail, color));
+        self.add_cell("Outcome", (outcome + &detail + settled_note(run), color));
         self.add("Cause", &run.message);
         self.add_output(run);
         self.add("Job", &run.job_name);

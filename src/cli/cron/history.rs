@@ -57,6 +57,7 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
         ("RUNS", has_ranges, &|run| plain(output::count(run))),
         ("OUTCOME", true, &output::marked_outcome),
         ("REASON", true, &|run| optional(run.no_leader_since.map(|_| "no leader").or(run.label()))),
+        ("OUTSTANDING", runs.iter().any(|run| run.outstanding.is_some()), &|run| optional(outstanding_part(run))),
         ("WAITS FOR", runs.iter().any(|run| !run.waits_for.is_empty()), &|run| optional(chain(run))),
         ("DELAY", true, &|run| output::seconds(run.delay_seconds)),
         ("START", wide, &|run| output::seconds(run.start_seconds)),
@@ -95,6 +96,15 @@ fn print_days(PastDays { total, days }: &PastDays) {
         "{} today (UTC); X a failure, m a miss, + only successes",
         String::from_iter(days.iter().map(mark))
     ));
+}
+
+/// Whether the time of `run` is outstanding, or how many of its times are.
+fn outstanding_part(run: &Run) -> Option<String> {
+    Some(match run.outstanding? {
+        0 => "no".to_owned(),
+        count if count >= run.count => "yes".to_owned(),
+        count => format!("{count} of {}", output::count(run)),
+    })
 }
 
 /// The chain of CronJobs that the run is waiting for, with the root cause, as in `clean > ... > extract (OOMKilled)`.

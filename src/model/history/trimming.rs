@@ -67,7 +67,7 @@ impl History {
         }
         for record in &self.log.runs[..dropped] {
             if let RunRecord::Finished(run) = record
-                && run.cause.as_ref().is_some_and(|cause| cause.may_have_done_work())
+                && run.may_have_done_work()
                 && outstanding.contains(run.at)
             {
                 times.push(run.at);

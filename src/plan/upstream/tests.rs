@@ -46,7 +46,8 @@ fn plan(schedule: &str, exclude: Option<&str>, last_run: Option<&str>, history: 
 impl Plan {
     /// The state for the run at `time` of a dependent without `missed-runs: all`.
     fn state_at(&self, time: &str) -> UpstreamState {
-        self.upstream_state(&self.cronjob.without_policy(), at(time), &[])
+        let upstream = Upstream { flavor: Flavor::Kubernetes, plan: self.clone(), jobs: Vec::new() };
+        upstream.state(&self.need(at(time), None), &|_, _| None)
     }
 }
 

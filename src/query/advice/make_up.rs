@@ -77,7 +77,7 @@ impl Advisor<'_> {
         let (mut runs, mut advice) = (steps.unstarted_runs().to_vec(), Vec::new());
         match explained.filter(|run| run.is_problem()) {
             // Its record can outlive that of its repair, so only the outstanding times show whether it needs one.
-            Some(run) if self.is_time_wanted(run) => advice.extend(self.for_settled_time(run)),
+            Some(run) if self.analysis.is_time_wanted(run) => advice.extend(self.for_settled_time(run)),
             Some(run) => runs.push(run),
             None => {}
         }
@@ -85,11 +85,6 @@ impl Advisor<'_> {
         advice.extend(make_ups.iter().map(|(run, make_up)| self.describe_make_up(run, make_up)));
         advice.extend(self.for_outstanding());
         advice
-    }
-
-    /// Whether only a success for the scheduled time of `run` does its work.
-    fn is_time_wanted(&self, run: &Run) -> bool {
-        if run.request.is_some() { !self.analysis.is_manual(run) } else { self.analysis.needs_every_time() }
     }
 
     /// One of `runs` for each piece of work, in the order in which to make up for them.

@@ -10,29 +10,27 @@ use std::sync::Arc;
 impl Advisor<'_> {
     /// For an `explained` run that has failed or was missed, and whose time was wanted.
     pub(super) fn for_settled_time(&self, explained: &Run) -> Option<Advice> {
-        let is_outstanding = self.analysis.outstanding.may_contain(explained.last_time())
-            || self
-                .analysis
-                .outstanding
-                .times_within(explained.scheduled_time..=explained.last_time())
-                .next()
-                .is_some();
-        if is_outstanding || !self.analysis.is_ours() {
+        if self.analysis.outstanding_of(explained) != Some(0) {
             return None;
         }
-        Some(advise(
-            "Its scheduled time is not outstanding, so backfill --failed does not run it again. If it has had no success \
-             and needs one, backfill it with --from and --to.",
-        ))
+        let prospects = self.analysis.plan.prospects(self.analysis.history());
+        Some(advise(if prospects.is_backfilled(explained.last_time()) {
+            "Start no other run for its scheduled time. A backfill is running it, or has yet to start it."
+        } else {
+            "Its scheduled time is not outstanding any more, so it needs no further run."
+        }))
     }
 
     /// How the outstanding times get their runs. What their upstreams lack comes first.
     pub(super) fn for_outstanding(&self) -> Vec<Advice> {
-        let Some(set) = self.analysis.reported_outstanding() else { return Vec::new() };
+        let Some(set) = self.analysis.reported_outstanding() else {
+            let has_backfill = self.analysis.cronjob.open_requests().any(|request| request.range.is_some());
+            return if has_backfill { self.for_outstanding_upstreams() } else { Vec::new() };
+        };
         let mut advice = self.for_outstanding_upstreams();
         let mut own = if let Some(repetition) = self.for_repetition() {
             repetition
-        } else if set.series().is_empty() {
+        } else if set.listed().is_empty() {
             advise("Backfill those that you need with --from and --to. Then clear them all with the command dismiss.")
         } else {
             advise("Start no other run. Each of the listed times has one that is active or has yet to start.")
@@ -74,14 +72,15 @@ impl Advisor<'_> {
     fn for_unvisited_upstreams(&self, visited: &mut BTreeSet<Arc<str>>) -> Vec<Advice> {
         let mut advice = Vec::new();
         let Some(neighbours) = self.analysis.snapshot.neighbours.as_deref() else { return advice };
-        if !self.analysis.needs_every_time() || self.analysis.snapshot.after().is_empty() {
+        if self.analysis.snapshot.after().is_empty() {
             return advice;
         }
         let times = self.analysis.times_without_success();
         for name in self.analysis.snapshot.after() {
             let Some(snapshot) = self.analysis.snapshot.upstream(neighbours, name) else { continue };
-            let upstream = Analysis::new(&snapshot, self.analysis.as_of(), self.analysis.evidence);
-            if upstream.needs_every_time() && upstream.lacks_time_for(&times) && visited.insert(name.clone()) {
+            let lacks_input = self.analysis.lacks_input(&times, &snapshot.as_upstream(self.analysis.as_of()));
+            if lacks_input && visited.insert(name.clone()) {
+                let upstream = Analysis::new(&snapshot, self.analysis.as_of(), self.analysis.evidence);
                 let upstream = Advisor { analysis: &upstream };
                 advice.extend(upstream.for_unvisited_upstreams(visited));
                 advice.extend(upstream.for_repetition_as_upstream());
@@ -106,7 +105,9 @@ impl Advisor<'_> {
                 _ if self.analysis.outstanding.may_contain(at) => {
                     advise(format!("Backfill that time of {name}, and then dismiss its times that are not listed."))
                 }
-                _ => advise(format!("Once that is fixed, the next successful run of {name} releases this one.")),
+                _ => advise(format!(
+                    "Once that is fixed, the next successful scheduled run of {name} releases this one."
+                )),
             },
         }
     }

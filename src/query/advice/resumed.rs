@@ -1,11 +1,14 @@
-//! Finds the scheduled runs that the command `resume` starts.
+//! Finds the scheduled runs that the command `resume` starts, and those for which it comes too late.
 
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use super::Advisor;
 use super::steps::Steps;
-use crate::model::WallTime;
-use crate::query::{Analysis, AsOf, CronJobRecord, CronJobSnapshot, Evidence, RunOutcome};
+use crate::model::{Remainder, WallTime, minute_of};
+use crate::plan::Budget;
+use crate::query::{Analysis, AsOf, CronJobRecord, CronJobSnapshot, Evidence, RunBy, RunOutcome};
 
 /// The scheduled runs that are due. There are several only under `missed-runs: all`.
 pub(crate) struct DueRuns {
@@ -16,11 +19,40 @@ pub(crate) struct DueRuns {
     pub(crate) is_held: bool,
 }
 
+/// Scheduled times that are beyond `missed-runs-limit` or the starting deadline.
+pub(crate) struct TooOld {
+    pub(crate) first: WallTime,
+    pub(crate) last: WallTime,
+    pub(crate) count: u32,
+    pub(crate) is_estimate: bool,
+}
+
 impl CronJobSnapshot {
-    /// The runs that are due once every kind of pause has ended. The CronJob may be paused still, as in a dry run.
-    pub(crate) fn due_after_resume(&self, as_of: AsOf) -> Option<DueRuns> {
+    /// The CronJob once every kind of pause has ended. It may be paused still, as in a dry run.
+    fn resumed(&self) -> Self {
         let cronjob = CronJobRecord::of(self.cronjob.flavor, self.cronjob.resumed(), self.cronjob.controller);
-        let (resumed, evidence) = (Self { cronjob: Arc::new(cronjob), ..self.clone() }, Evidence::default());
+        Self { cronjob: Arc::new(cronjob), ..self.clone() }
+    }
+
+    /// The pending times that are too old to start once every kind of pause has ended, and that become outstanding.
+    pub(crate) fn too_old_after_resume(&self, as_of: AsOf) -> Option<TooOld> {
+        let plan = self.resumed().plan(as_of);
+        if self.cronjob.controller != RunBy::Ours || !plan.cronjob().needs_every_time() {
+            return None;
+        }
+        let (history, pending_runs) = (plan.cronjob().history.get(), plan.pending_runs_unless_held()?);
+        let first_to_start = pending_runs.oldest_to_catch_up(&mut Budget::full());
+        let until = first_to_start.map_or(as_of.now, |at| *minute_of(at).start() - TimeDelta::seconds(1));
+        let mut times = pending_runs.passed_times(None, until);
+        let (owed, prospects) = (plan.owed_in(history)?, plan.prospects(history));
+        times.listed.retain(|at| !owed.completed.contains(*at) && !prospects.is_backfilled(*at));
+        let Remainder { first, last, count } = Remainder::joined(times.unlisted, Remainder::of(&times.listed))?;
+        Some(TooOld { first, last, count, is_estimate: times.unlisted.is_some() })
+    }
+
+    /// The runs that are due once every kind of pause has ended.
+    pub(crate) fn due_after_resume(&self, as_of: AsOf) -> Option<DueRuns> {
+        let (resumed, evidence) = (self.resumed(), Evidence::default());
         let analysis = Analysis::new(&resumed, as_of, &evidence);
         let first = Advisor { analysis: &analysis }.due_run(&Steps::default())?;
         let pending_runs = analysis.pending_runs.as_ref().ok()?;

@@ -163,6 +163,9 @@ impl<'a> Analysis<'a> {
             candidate,
             recorded,
         };
+        for index in 0..analysis.recorded.len() {
+            analysis.recorded[index].outstanding = analysis.outstanding_of(&analysis.recorded[index]);
+        }
         // A summary shows only the newest skip, so only that one gets its root cause here.
         if let Some(index) = analysis.recorded.iter().position(|run| run.outcome == RunOutcome::Skipped)
             && snapshot.neighbours.is_some()

@@ -79,7 +79,7 @@ impl Analysis<'_> {
             runs.push(newest);
         }
         runs.sort_by_key(|run| Reverse(run.scheduled_time));
-        runs.into_iter().map(|run| self.with_root_cause(run)).collect()
+        runs.into_iter().map(|run| self.with_outstanding(self.with_root_cause(run))).collect()
     }
 
     /// The run of the newest scheduled time that has passed, if there is no record of it.

@@ -1,13 +1,14 @@
 //! What the commands show of the outstanding times.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use super::analysis::Analysis;
-use crate::model::{ALL_TIME, MAX_OUTSTANDING, Outstanding, WallTime};
+use crate::model::{ALL_TIME, MAX_LISTED, Outstanding, WallTime};
+use crate::plan::{Budget, RequestKind, RunRequest, Upstream};
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Run, RunBy, RunOutcome, RunSource, text};
 
 /// The outstanding times of a CronJob, as `-o json` prints them.
@@ -66,7 +67,7 @@ impl Analysis<'_> {
     /// The command that a notification names for the outstanding times. If repeating them needs thought, `explain`
     /// says why.
     pub(crate) fn next_for_outstanding(&self) -> String {
-        let can_be_repeated = !self.outstanding.series().is_empty() && self.time_that_may_be_done(ALL_TIME).is_none();
+        let can_be_repeated = !self.outstanding.listed().is_empty() && self.time_that_may_be_done(ALL_TIME).is_none();
         if can_be_repeated { self.backfill_failed() } else { self.command("explain") }
     }
 
@@ -76,8 +77,48 @@ impl Analysis<'_> {
         Some(Run {
             reason: Some(Run::OUTSTANDING.to_owned()),
             message: Some("Its run failed or was missed; the run history no longer stores why".to_owned()),
+            outstanding: Some(1),
             ..Run::new(at, RunOutcome::Unknown, RunSource::History)
         })
+    }
+
+    /// Whether only a success for the scheduled time of `run` does its work.
+    pub(in crate::query) fn is_time_wanted(&self, run: &Run) -> bool {
+        if run.request.is_some() { !self.is_manual(run) } else { self.needs_every_time() }
+    }
+
+    /// The value of [`Run::outstanding`] for `run`.
+    pub(in crate::query) fn outstanding_of(&self, run: &Run) -> Option<u32> {
+        let has_no_success =
+            run.outcome.is_failure() || matches!(run.outcome, RunOutcome::Skipped | RunOutcome::Unknown);
+        if !has_no_success || !self.is_ours() || self.is_manual(run) {
+            return None;
+        }
+        let times = run.scheduled_time..=run.last_time();
+        let unlisted = self.outstanding.remainder().filter(|remainder| remainder.overlaps(&times));
+        let unlisted = unlisted.map_or(0, |remainder| remainder.count.min(run.count));
+        let count = unlisted + self.outstanding.times_within(times).count() as u32;
+        (count > 0 || run.is_problem() && self.is_time_wanted(run)).then_some(count)
+    }
+
+    /// `run`, which need not be a recorded one, with its value of [`Run::outstanding`].
+    pub(in crate::query) fn with_outstanding(&self, run: Run) -> Run {
+        Run { outstanding: self.outstanding_of(&run), ..run }
+    }
+
+    /// The times of the open backfill `request` that it has yet to start.
+    pub(in crate::query) fn times_left(&self, request: &RunRequest) -> Vec<WallTime> {
+        let through = self.history().progress(&request.id).and_then(|progress| progress.through);
+        let (Ok(pending_runs), Some(range)) = (self.plan.pending_runs(), request.range) else { return Vec::new() };
+        match (request.kind, request.resolved_range(self.zone)) {
+            (RequestKind::Run, _) => {
+                pending_runs.backfill_times(range, through, &mut Budget::full()).unwrap_or_default()
+            }
+            (RequestKind::Failed, Some(range)) => {
+                self.outstanding.times_within(range).filter(|at| Some(*at) > through).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     /// The oldest time in `range` that `backfill --failed` would run again, although a failed run may have done its work.
@@ -85,6 +126,7 @@ impl Analysis<'_> {
         let prospects = self.plan.prospects(self.history());
         let doubtful_runs = self.recorded.iter().filter(|run| run.may_have_done_work() && !self.is_manual(run));
         let mut times = Vec::from_iter(doubtful_runs.map(|run| run.scheduled_time));
+        times.extend(self.times_with_unknown_result());
         if let Some(&(first, last)) = self.history().log.dropped_doubtful.as_deref() {
             times.extend(self.outstanding.times_within(first..=last));
         }
@@ -93,37 +135,63 @@ impl Analysis<'_> {
         times.into_iter().filter(would_run_again).min()
     }
 
-    /// Says why the run for `at` is doubtful. Between the dropped entries of two such runs, the cause is unknown.
+    fn times_with_unknown_result(&self) -> impl Iterator<Item = WallTime> {
+        let unknown = self.history().finished().filter(|run| run.has_unseen_end());
+        unknown.filter(|run| self.cronjob.is_for_its_time(run, self.history())).map(|run| run.at)
+    }
+
+    /// Says why the run for `at` is doubtful. Once its entry is dropped, that is no longer known.
     pub(in crate::query) fn describe_doubt(&self, at: WallTime) -> String {
+        const EITHER: &str = "the result was not seen, or the main container had finished";
         let time = |at| text::time(at, self.zone);
+        if self.times_with_unknown_result().any(|time| time == at) {
+            return format!(
+                "The Job for {} was deleted before its result was seen, so it may have done its work",
+                time(at)
+            );
+        }
+        if self.recorded.iter().any(|run| run.scheduled_time == at && run.may_have_done_work()) {
+            return format!(
+                "The main container of the run for {} had finished, so it may have done its work",
+                time(at)
+            );
+        }
         match self.history().log.dropped_doubtful.as_deref() {
-            Some(&(first, last)) if first < last && (first..=last).contains(&at) => format!(
-                "Some runs for the times from {} to {} may have done their work, because their main containers had finished",
-                time(first),
-                time(last)
-            ),
-            _ => format!("The main container of the run for {} had finished, so it may have done its work", time(at)),
+            Some(&(first, last)) if first < last => {
+                format!(
+                    "Some runs for the times from {} to {} may have done their work: {EITHER}",
+                    time(first),
+                    time(last)
+                )
+            }
+            _ => format!("The run for {} may have done its work: {EITHER}", time(at)),
         }
     }
 
-    /// The outstanding times, and those that are due and have not started.
-    pub(in crate::query) fn times_without_success(&self) -> BTreeSet<WallTime> {
-        let mut times = BTreeSet::from_iter(self.outstanding.times());
+    /// The times that are outstanding or have yet to start, each with the kind of the request that would run it.
+    pub(in crate::query) fn times_without_success(&self) -> BTreeMap<WallTime, Option<RequestKind>> {
+        let mut times = BTreeMap::from_iter(self.outstanding.times().map(|at| (at, Some(RequestKind::Failed))));
+        for request in self.cronjob.open_requests() {
+            times.extend(self.times_left(request).into_iter().map(|at| (at, Some(request.kind))));
+        }
         if let Ok(pending_runs) = &self.pending_runs
             && let Some(first) = pending_runs.first_unrecorded()
         {
             let pending = std::iter::once(first).chain(pending_runs.times_after(first));
-            times.extend(pending.take_while(|at| *at <= self.now).take(MAX_OUTSTANDING));
+            times.extend(pending.take_while(|at| *at <= self.now).take(MAX_LISTED).map(|at| (at, None)));
         }
         times
     }
 
-    /// Whether one of a dependent's `times` needs an outstanding time of this CronJob.
-    pub(in crate::query) fn lacks_time_for(&self, times: &BTreeSet<WallTime>) -> bool {
-        let Ok(pending_runs) = &self.pending_runs else { return false };
-        self.outstanding.times().any(|own| {
-            let Some(&dependent) = times.range(own..).next() else { return false };
-            pending_runs.times_after(own).next().is_none_or(|next| dependent < next)
-        })
+    /// Whether one of this CronJob's `times` needs an outstanding time of `upstream`.
+    pub(in crate::query) fn lacks_input(
+        &self,
+        times: &BTreeMap<WallTime, Option<RequestKind>>,
+        upstream: &Upstream,
+    ) -> bool {
+        let set = upstream.plan.outstanding();
+        let lost = set.times().chain(set.remainder().map(|remainder| remainder.first));
+        let next_runs = BTreeSet::from_iter(lost.filter_map(|at| times.range(at..).next()).map(|(at, _)| *at));
+        next_runs.into_iter().any(|at| upstream.has_outstanding_input(&self.plan.need(at, times[&at])))
     }
 }

@@ -6,7 +6,6 @@ use super::analysis::Analysis;
 use super::waiting::waits_for_slot;
 use crate::health::{Assessment, Facts, HealthReason, assess};
 use crate::model::{ALL_TIME, Reason, WallTime};
-use crate::plan::UpstreamState;
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Health, Problem, Run, RunOutcome};
 
 /// A failed or missed run that no later success has repaired.
@@ -112,7 +111,6 @@ impl Analysis<'_> {
     /// What speaks against repeating the run of `reason`.
     fn hindrance(&self, assessment: &Assessment, reason: &HealthReason) -> Option<Hindrance> {
         let stop = assessment.stop.as_ref().map(|stop| stop.health);
-        let is_awaited = |name: &&Arc<str>| !self.has_upstream_succeeded(name, reason.run.at);
         // A request starts even during a pause, so it comes before the reasons that advise a run later.
         if let Some(request) = self.cronjob.open_manual_requests().next() {
             Some(Hindrance::Requested(request.id.clone()))
@@ -134,8 +132,8 @@ impl Analysis<'_> {
             Some(Hindrance::Running)
         } else if self.newest_unrecorded().as_ref().is_some_and(waits_for_slot) {
             Some(Hindrance::Queued)
-        } else if let Some(name) = self.snapshot.after().iter().find(is_awaited) {
-            Some(Hindrance::Upstream(name.clone()))
+        } else if let Some(name) = self.unsatisfied_upstream(reason.run.at) {
+            Some(Hindrance::Upstream(name))
         } else {
             reason.is_after_success.then_some(Hindrance::RequestCameFirst)
         }
@@ -145,9 +143,11 @@ impl Analysis<'_> {
         if self.time_that_may_be_done(ALL_TIME).is_some() { Hindrance::MayBeDone } else { Hindrance::Outstanding }
     }
 
-    fn has_upstream_succeeded(&self, name: &Arc<str>, at: WallTime) -> bool {
-        let Some(neighbours) = self.snapshot.neighbours.as_deref() else { return false };
-        let Some(upstream) = self.snapshot.upstream(neighbours, name) else { return false };
-        upstream.state_for(self.snapshot, at, self.as_of()) == UpstreamState::Succeeded
+    /// An upstream that is not known to have succeeded for the scheduled run `at`.
+    fn unsatisfied_upstream(&self, at: WallTime) -> Option<Arc<str>> {
+        match self.snapshot.neighbours.as_deref() {
+            Some(neighbours) => self.upstream_obstacle(neighbours, at, None)?.cause.job_name,
+            None => self.snapshot.after().first().cloned(),
+        }
     }
 }

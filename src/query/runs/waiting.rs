@@ -10,9 +10,9 @@ use chrono::TimeDelta;
 
 use super::analysis::Analysis;
 use crate::health::{GRACE, HealthReason, assess};
-use crate::model::{Reason, SkipCause, WallTime, earlier_of};
-use crate::plan::{Budget, UpstreamState};
-use crate::query::{AsOf, CronJobSnapshot, Health, Neighbours, PoolState, Run, RunOutcome, text};
+use crate::model::{Flavor, ObjectKey, Reason, SkipCause, WallTime, earlier_of};
+use crate::plan::{Budget, RequestKind, Upstream, UpstreamObstacle, upstream_apis};
+use crate::query::{AsOf, CronJobSnapshot, Evidence, Health, Neighbours, PoolState, Run, RunOutcome, text};
 
 /// How many upstreams are followed.
 const LONGEST_CHAIN: usize = 100;
@@ -88,18 +88,24 @@ fn describe_chain(cronjob: &str, verb: &str, chain: &[Arc<str>]) -> String {
 }
 
 impl CronJobSnapshot {
-    /// The upstream that keeps the run scheduled `at` from starting, judged from the upstreams' current state.
-    fn upstream_obstacle(&self, neighbours: &dyn Neighbours, at: WallTime, as_of: AsOf) -> Option<SkipCause> {
-        let obstacle = UpstreamState::obstacle(self.after(), |name| match self.upstream(neighbours, name) {
-            Some(upstream) => upstream.state_for(self, at, as_of),
-            None => UpstreamState::Awaited,
-        });
-        obstacle.map(|obstacle| obstacle.cause)
+    /// This CronJob as the upstream of another.
+    pub(in crate::query) fn as_upstream(&self, as_of: AsOf) -> Upstream {
+        Upstream { flavor: self.cronjob.flavor, plan: self.plan(as_of), jobs: self.jobs.clone().unwrap_or_default() }
     }
 
-    /// The state of the run that the run of `dependent` at `at` needs from this CronJob.
-    pub(in crate::query) fn state_for(&self, dependent: &Self, at: WallTime, as_of: AsOf) -> UpstreamState {
-        self.plan(as_of).upstream_state(&dependent.cronjob, at, self.jobs.as_deref().unwrap_or_default())
+    /// For each of `times` that an upstream keeps a request of this `kind` from starting now, why it does.
+    pub(crate) fn backfill_obstacles(
+        &self,
+        as_of: AsOf,
+        kind: RequestKind,
+        times: &[WallTime],
+    ) -> Vec<(WallTime, UpstreamObstacle)> {
+        let Some(neighbours) = self.neighbours.as_deref().filter(|neighbours| neighbours.is_complete()) else {
+            return Vec::new();
+        };
+        let evidence = Evidence::default();
+        let analysis = Analysis::new(self, as_of, &evidence);
+        times.iter().filter_map(|&at| Some((at, analysis.upstream_obstacle(neighbours, at, Some(kind))?))).collect()
     }
 
     /// Describes the pool in which this CronJob waits for a slot. That is a problem only if all Jobs in it are stuck.
@@ -130,6 +136,25 @@ impl CronJobSnapshot {
 }
 
 impl Analysis<'_> {
+    /// Why an upstream keeps the run for `at` from starting, judged from the upstreams' current state. `request` is the
+    /// kind of its request, unless it is a scheduled run.
+    pub(in crate::query) fn upstream_obstacle(
+        &self,
+        neighbours: &dyn Neighbours,
+        at: WallTime,
+        request: Option<RequestKind>,
+    ) -> Option<UpstreamObstacle> {
+        if self.snapshot.after().is_empty() {
+            return None;
+        }
+        let find = |flavor: Flavor, name: &Arc<str>| {
+            let key = ObjectKey::new(self.cronjob.key.namespace.clone(), name.clone());
+            let snapshot = upstream_apis(flavor).into_iter().find_map(|flavor| neighbours.find(flavor, &key))?;
+            Some(snapshot.as_upstream(self.as_of()))
+        };
+        self.plan.upstream_obstacle(self.snapshot.cronjob.flavor, &self.plan.need(at, request), &find)
+    }
+
     /// The wait that the controller has stored in the history for the run scheduled `at`.
     pub(in crate::query) fn stored_wait(&self, at: WallTime) -> Option<SkipCause> {
         let blocked = self.history().scheduling.blocked.as_ref()?;
@@ -146,8 +171,8 @@ impl Analysis<'_> {
     /// The wait that the state of the other CronJobs implies for the pending run scheduled `at`.
     pub(in crate::query) fn implied_wait(&self, at: WallTime) -> Option<SkipCause> {
         let neighbours = self.snapshot.neighbours.as_deref()?;
-        if let Some(upstream) = self.snapshot.upstream_obstacle(neighbours, at, self.as_of()) {
-            return Some(upstream);
+        if let Some(obstacle) = self.upstream_obstacle(neighbours, at, None) {
+            return Some(obstacle.cause);
         }
         let pool = self.pool()?;
         if pool.holders.len() < pool.limit as usize {
@@ -217,17 +242,17 @@ impl Analysis<'_> {
         waiting: WallTime,
         is_current: bool,
     ) -> Option<(Root, WallTime)> {
-        let (mut at, mut needs_every_time) = (waiting, self.needs_every_time());
+        let (mut at, mut need) = (waiting, self.plan.need(waiting, None));
         let mut snapshot = self.snapshot.upstream(neighbours, chain.first()?)?;
         loop {
             let upstream = Analysis::new(&snapshot, self.as_of(), self.evidence);
             if !is_current && upstream.plan.lost_to_clock_change(at).is_some() {
                 return Some((Root::harmless("had no run, because the clocks went forward"), at));
             }
-            at = upstream.plan.needed_for(at).unwrap_or(at);
+            let supplier = snapshot.as_upstream(self.as_of());
+            at = supplier.awaited_time(&need).unwrap_or(at);
             let unrecorded = upstream.newest_unrecorded();
-            let may_stand_in = is_current && !(needs_every_time && upstream.needs_every_time());
-            needs_every_time = upstream.needs_every_time();
+            let may_stand_in = is_current && !supplier.counts_periods(&need);
             let needed = if may_stand_in { upstream.run_since(at, unrecorded.as_ref()) } else { upstream.run_at(at) };
 
             if let Some(run) = &needed
@@ -236,7 +261,10 @@ impl Analysis<'_> {
                 && !chain.contains(&name)
                 && let Some(next) = snapshot.upstream(neighbours, &name)
             {
-                at = at.max(run.last_time());
+                if may_stand_in {
+                    at = at.max(run.last_time());
+                }
+                need = upstream.plan.need(at, None);
                 chain.push(next.cronjob.key.name.clone());
                 snapshot = next;
                 continue;
@@ -281,7 +309,7 @@ impl Analysis<'_> {
         if run.outcome != RunOutcome::Waiting || run.reason.is_some() {
             return None;
         }
-        self.snapshot.upstream_obstacle(neighbours, at, self.as_of())?.job_name
+        self.upstream_obstacle(neighbours, at, None)?.cause.job_name
     }
 
     /// For an `upstream` that has no run for the time `needed`: the problem, if its next run comes too late for our run

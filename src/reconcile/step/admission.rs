@@ -16,7 +16,7 @@ use super::phase::{Flow, Next, Phase, PhaseContext, Purpose};
 use super::preconditions::check_preconditions;
 use super::skips::{policy_reason, skip_before, skip_through};
 use super::status::StatusDraft;
-use crate::model::{ObjectReference, Policy, Reason, SkipCause, WallTime, job_name};
+use crate::model::{Blocked, ObjectReference, Policy, Reason, SkipCause, WallTime, job_name};
 use crate::plan::{Budget, MissedRuns, PendingRuns, RunId};
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::request::ReconcileResponse;
@@ -124,11 +124,14 @@ fn end_of_failover_wait(inputs: &Inputs<'_>, pending_runs: &PendingRuns, at: Wal
 
 /// Skips the run scheduled at `at` for good, for a `cause` that cannot be derived later.
 pub(super) fn skip_for(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns, at: WallTime, cause: SkipCause) {
+    let upstream = cause.upstream().cloned();
     observe(cx, at, Observation::Blocked(cause));
     close(cx, pending_runs, at);
-    cx.drafts.memory.runs.journal.set_blocked(None);
-    // Under `missed-runs: all`, a later run may be pending.
-    cx.outputs.requeue_by((pending_runs.newest() > Some(at)).then_some(cx.inputs.now));
+    // Under `missed-runs: all`, a later run may be pending. It has waited for the same upstream, behind this one.
+    let has_later_run = pending_runs.newest() > Some(at);
+    let wait = upstream.filter(|_| has_later_run).map(|name| SkipCause::with_job(Reason::Dependency, Some(name)));
+    cx.drafts.memory.runs.journal.set_blocked(wait.map(|cause| Blocked { since: at, cause }));
+    cx.outputs.requeue_by(has_later_run.then_some(cx.inputs.now));
 }
 
 /// Returns whether no run starts because a policy annotation, such as an exclusion or a pause, skips the newest.

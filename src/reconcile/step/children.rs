@@ -51,6 +51,8 @@ pub(super) fn on_job_finished(cx: &mut PhaseContext<'_, '_>, job: &Job, finish: 
     let unrecorded = unrecorded_run(cx.inputs, cx.drafts.memory, job, cx.drafts.status.last_schedule_time());
     if let Some(at) = unrecorded.and_then(|_| own_run(cx.inputs, cx.drafts.memory, job)) {
         mark_started(cx, at);
+        // That has made its time owed.
+        observe_end(cx, job);
     }
     if job.succeeded {
         cx.drafts.status.record_success(job.completion_time);

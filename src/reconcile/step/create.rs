@@ -12,6 +12,7 @@ use super::inputs::Inputs;
 use super::job_of;
 use super::outcomes::{add_active, observe, observe_deleted, observe_end, on_failed_deletion};
 use super::outputs::Outputs;
+use super::owed::on_started;
 use super::phase::{Flow, Handoff, Next, PhaseContext, Purpose, Starting, Stop};
 use super::priority::deadline_of;
 use super::recheck::decide_again;
@@ -339,6 +340,7 @@ fn on_existing(cx: &mut PhaseContext<'_, '_>, at: WallTime, response: ReconcileR
     }
     if cx.drafts.status.is_active(&job.uid) || (job.finish.is_some() && !cx.inputs.profile.adopts_finished) {
         if job.finish.is_some() {
+            on_started(cx, at);
             // It may be gone before the cache shows it.
             observe_end(cx, &job);
             observe(cx, at, Observation::Started { running: false });

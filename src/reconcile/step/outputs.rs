@@ -1,5 +1,7 @@
 //! [`Outputs`], what a reconcile collects for its caller.
 
+use std::sync::Arc;
+
 use super::phase::Stop;
 use crate::model::{ApiFailure, EventContent, EventType, RunResult, WallTime, unix_minutes};
 use crate::reconcile::call::{Outcome, StepError};
@@ -17,6 +19,8 @@ pub(super) struct Outputs {
     pub(super) requeue_at: Option<WallTime>,
     /// Set if a run waits for the Job controller to finish the reconciles that were queued before this time.
     pub(super) awaits_backlog_before: Option<WallTime>,
+    /// The id of each backfill that waits for an upstream, and the name of that upstream.
+    pub(super) awaiting_upstream: Vec<(Arc<str>, Arc<str>)>,
     /// Whether a write was left to a later reconcile.
     pub(super) has_put_off: bool,
     /// Whether the upstream controller would requeue the CronJob for its next scheduled time.

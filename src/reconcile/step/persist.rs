@@ -13,8 +13,10 @@ use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::observed::pass_write_gate;
 use super::outputs::Outputs;
+use super::owed::review_owed;
 use super::phase::{Flow, Handoff, NewBase, Next, Phase, PhaseContext, Purpose};
 use super::requested::{can_store_history, requests_are_stored};
+use super::skips::skip_replaced_schedule;
 use super::status::StatusDraft;
 use crate::model::{ApiFailure, HISTORY_ANNOTATION, History, Role, StoredHistory};
 use crate::plan::{CronJobObject, fingerprint};
@@ -28,6 +30,10 @@ const SHORTEST_REPORTED_PAUSE: TimeDelta = TimeDelta::minutes(1);
 
 /// The last phase, in the state of its next step.
 pub(super) enum Write {
+    /// The run history, if it has owed times that the status would hide from the next leader.
+    HistoryFirst(Arc<History>),
+    /// That is written, and this is the CronJob to continue with.
+    HistoryFirstWritten(Arc<CronJobObject>),
     /// The status, with the run history if the API allows that.
     StatusAndHistory(Arc<History>),
     Status,
@@ -47,9 +53,13 @@ impl Write {
         if !cx.drafts.status.is_changed() {
             return Self::History;
         }
-        let history =
-            if cx.inputs.profile.status_takes_annotations { history_snapshot(cx.inputs, cx.drafts) } else { None };
-        history.map_or(Self::Status, Self::StatusAndHistory)
+        if cx.inputs.profile.status_takes_annotations {
+            return history_snapshot(cx.inputs, cx.drafts).map_or(Self::Status, Self::StatusAndHistory);
+        }
+        if hides_passed_times(cx.inputs, cx.drafts) {
+            return history_snapshot(cx.inputs, cx.drafts).map_or(Self::Status, Self::HistoryFirst);
+        }
+        Self::Status
     }
 }
 
@@ -59,6 +69,14 @@ impl Phase for Write {
             *self = if has_delayed_next_run(cx) { Self::Done } else { Self::History };
         }
         let request = match self {
+            Self::HistoryFirst(history) => {
+                Some(ReconcileRequest::PatchHistory { history: history.clone(), base: cx.inputs.base.cronjob.clone() })
+            }
+            Self::HistoryFirstWritten(cronjob) => {
+                let base = NewBase::Written(cronjob.clone());
+                *self = Self::Status;
+                return Next::Rebase(base);
+            }
             Self::StatusAndHistory(history) => Some(write_status(cx.inputs, &cx.drafts.status, Some(history.clone()))),
             Self::Status => Some(write_status(cx.inputs, &cx.drafts.status, None)),
             Self::History => write_history(cx),
@@ -79,6 +97,7 @@ impl Phase for Write {
 
     fn on_response(&mut self, cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Flow {
         *self = match self {
+            Self::HistoryFirst(_) => on_history_first_written(cx, response),
             Self::StatusAndHistory(_) => on_status_written(cx, true, response),
             Self::Status => on_status_written(cx, false, response),
             _ => on_history_written(cx.inputs, cx.drafts.memory, cx.outputs, response),
@@ -108,6 +127,29 @@ fn prepare_writes(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>, outputs: &Output
     }
 }
 
+/// Whether the status moves `lastScheduleTime` beyond skipped times that the stored history lacks. The Job of a started
+/// time shows that it is owed, but only the history shows that of a skipped one.
+fn hides_passed_times(inputs: &Inputs<'_>, drafts: &Drafts<'_>) -> bool {
+    let (stored, own) = (inputs.base.history.get(), drafts.history());
+    own.log.owed.is_some()
+        && drafts.status.last_schedule_time() > inputs.base.status.last_schedule_time
+        && own.skipped_through(inputs.now)
+            > stored.skipped_through(inputs.now).max(inputs.base.status.last_schedule_time)
+}
+
+/// Completes the owed times of a CronJob that no other controller runs. The backlog of an edited schedule must be in the
+/// same write as its cutoff, even if the reconcile has stopped early or the adoption has a lapse.
+pub(super) fn store_debts(cx: &mut PhaseContext<'_, '_>) {
+    if cx.drafts.history().log.owed.is_none() || cx.inputs.base.deleting {
+        return;
+    }
+    if cx.inputs.role(cx.drafts.memory) == Role::Observes {
+        cx.drafts.memory.schedule.take_replaced();
+    }
+    skip_replaced_schedule(cx);
+    review_owed(cx);
+}
+
 /// Copies the cutoff from the last edit of the schedule into the run history.
 pub(super) fn store_cutoff(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>) {
     let cutoff = drafts.memory.schedule.cutoff().map(|cutoff| (cutoff, fingerprint(&inputs.base)));
@@ -135,21 +177,35 @@ fn on_status_written(cx: &mut PhaseContext<'_, '_>, with_history: bool, response
         Ok(cronjob) => Write::StatusWritten(on_patched(cx.inputs, cx.drafts.memory, cx.outputs, cronjob, with_history)),
         // The annotation may be the cause, and must never keep the status from being written.
         Err(failure) if with_history && failure.is_permanent() => Write::Status,
-        Err(failure) => {
-            on_patch_failed(cx.inputs, cx.drafts.memory, cx.outputs, &failure);
-            if failure.is_conflict() {
-                cx.drafts.memory.conflicted = cx.inputs.cached_version();
-            }
-            cx.drafts.memory.writes.on_unwritten_success(cx.drafts.status.last_successful_time());
-            if failure.is_withdrawn() {
-                cx.outputs.requeue_by(Some(cx.inputs.time));
-                return Write::Done;
-            }
-            let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
-            cx.outputs.outcome.error = Some(StepError { retry, ..StepError::of(&failure) });
-            Write::Done
-        }
+        Err(failure) => on_status_unwritten(cx, &failure),
     }
+}
+
+fn on_history_first_written(cx: &mut PhaseContext<'_, '_>, response: ReconcileResponse) -> Write {
+    match cronjob_of(response) {
+        Ok(cronjob) => Write::HistoryFirstWritten(on_patched(cx.inputs, cx.drafts.memory, cx.outputs, cronjob, true)),
+        Err(failure) if failure.is_permanent() => {
+            on_history_rejected(cx.inputs, &mut cx.drafts.memory.runs.journal, cx.outputs, &failure.message);
+            Write::Status
+        }
+        Err(failure) => on_status_unwritten(cx, &failure),
+    }
+}
+
+/// Leaves the status to the next reconcile.
+fn on_status_unwritten(cx: &mut PhaseContext<'_, '_>, failure: &ApiFailure) -> Write {
+    on_patch_failed(cx.inputs, cx.drafts.memory, cx.outputs, failure);
+    if failure.is_conflict() {
+        cx.drafts.memory.conflicted = cx.inputs.cached_version();
+    }
+    cx.drafts.memory.writes.on_unwritten_success(cx.drafts.status.last_successful_time());
+    if failure.is_withdrawn() {
+        cx.outputs.requeue_by(Some(cx.inputs.time));
+        return Write::Done;
+    }
+    let retry = if failure.is_conflict() { Retry::Conflict } else { Retry::Backoff };
+    cx.outputs.outcome.error = Some(StepError { retry, ..StepError::of(failure) });
+    Write::Done
 }
 
 /// Returns a patch for changes of the run history that no status write has carried.

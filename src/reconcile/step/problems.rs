@@ -32,6 +32,9 @@ pub(super) fn ignore_cronjob(cx: &mut PhaseContext<'_, '_>) {
 /// Emits the Warnings if the problems have changed, or if they were last emitted in an earlier [`REPEAT`] period.
 pub(super) fn report_problems(cx: &mut PhaseContext<'_, '_>) {
     let mut problems = find_problems(cx.inputs, cx.drafts);
+    for (id, upstream) in &cx.outputs.awaiting_upstream {
+        problems.push(("RequestWaiting", format!("{PREFIX}run.{id} waits for CronJob {upstream} to succeed")));
+    }
     if cx.inputs.role(cx.drafts.memory) != Role::Ignores {
         let unknown = cx.inputs.unknown_receivers.iter().take(MOST_WARNINGS);
         problems.extend(unknown.map(|message| ("UnknownReceiver", message.clone())));

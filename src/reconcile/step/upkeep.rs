@@ -16,7 +16,7 @@ use super::lookups::{on_found, on_lookup};
 use super::old_jobs::{Deletion, beyond_limits, on_old_deleted};
 use super::outcomes::{observe_deleted, observe_end};
 use super::outputs::Outputs;
-use super::outstanding::begin_to_track;
+use super::owed::{begin_to_track, on_started_lookup, owe_active_jobs, report_unreadable_field, started_without_job};
 use super::phase::{Flow, Handoff, NewBase, Next, Phase, PhaseContext, Purpose, Stop};
 use super::requested::{RequestedRuns, on_requested_lookup, recover_requests};
 use super::status::Additions;
@@ -34,6 +34,8 @@ pub(super) struct SyncStatus {
     stages: &'static [Stage],
     /// The scheduled runs to look up after those.
     unconfirmed: Vec<WallTime>,
+    /// Whether the owed runs have been looked up, which comes last.
+    has_checked_owed: bool,
     /// The task whose request is in flight.
     awaiting: Option<Task>,
     /// The CronJob from a GET, if this reconcile has sent one.
@@ -61,6 +63,8 @@ pub(super) enum Task {
     Reference(Box<ObjectReference>),
     /// GET the Job of a run that may or may not have one.
     Lookup(RunId),
+    /// GET the Job of a started run whose time is owed, and which neither the cache nor the status shows.
+    LookupOwed(WallTime),
 }
 
 impl SyncStatus {
@@ -75,6 +79,7 @@ impl SyncStatus {
             tasks: requested.unconfirmed.into_iter().map(Task::Lookup).collect(),
             stages: cx.inputs.profile.stages,
             unconfirmed: cx.drafts.memory.runs.lookups().collect(),
+            has_checked_owed: false,
             awaiting: None,
             live,
             deletion_budget: DeletionBudget::new(cx.inputs.now),
@@ -93,6 +98,9 @@ impl SyncStatus {
         }
         if self.tasks.is_empty() {
             self.tasks.extend(self.unconfirmed.drain(..).map(RunId::Scheduled).map(Task::Lookup));
+        }
+        if self.tasks.is_empty() && !std::mem::replace(&mut self.has_checked_owed, true) {
+            self.tasks.extend(started_without_job(cx).into_iter().map(Task::LookupOwed));
         }
         self.tasks.pop_front()
     }
@@ -133,6 +141,7 @@ impl SyncStatus {
                 return None;
             }
             Task::Lookup(ref run) => ReconcileRequest::GetJob { key: cx.inputs.job_key(run) },
+            Task::LookupOwed(at) => ReconcileRequest::GetJob { key: cx.inputs.job_key(&RunId::Scheduled(at)) },
         };
         self.awaiting = Some(task);
         Some(Next::Request(request))
@@ -174,6 +183,7 @@ impl Phase for SyncStatus {
             Some(Task::Reference(reference)) => on_referenced_job(cx, &reference, response)?,
             Some(Task::Lookup(RunId::Scheduled(at))) => on_lookup(cx, at, response)?,
             Some(Task::Lookup(run)) => on_requested_lookup(cx, &run, response)?,
+            Some(Task::LookupOwed(at)) => on_started_lookup(cx, at, response),
             Some(Task::Child { .. } | Task::SwitchToLive(_) | Task::Reapply(_)) | None => {}
         }
         Continue(())
@@ -195,10 +205,11 @@ impl Phase for SyncStatus {
 fn collect_jobs(cx: &mut PhaseContext<'_, '_>) -> RequestedRuns {
     let lacks_history = cx.drafts.memory.runs.journal.is_blank();
     let (children, never_cached) = cx.drafts.memory.writes.children(cx.inputs.cache, &cx.inputs.base, cx.inputs.now);
-    // A CronJob without a history and without Jobs needs no memory for a history yet.
-    if !lacks_history || !children.is_empty() {
-        begin_to_track(cx.inputs, &mut cx.drafts.memory.runs.journal);
+    // Any other CronJob needs no memory for a history yet.
+    if !lacks_history || !children.is_empty() || cx.inputs.base.needs_every_time() {
+        begin_to_track(cx);
     }
+    report_unreadable_field(cx);
     // Add what earlier reconciles could not write.
     cx.drafts.status.raise_times(cx.drafts.memory.started(), cx.drafts.memory.writes.unwritten_success());
     if let Some(at) = never_cached {
@@ -210,6 +221,7 @@ fn collect_jobs(cx: &mut PhaseContext<'_, '_>) -> RequestedRuns {
     let requested = recover_requests(cx);
     // Record the outcomes of finished Jobs before the history limits delete any of them.
     cx.drafts.children.clone().iter().for_each(|job| observe_end(cx, job));
+    owe_active_jobs(cx);
     drop_ended_jobs(cx);
     if lacks_history {
         report_lost_pause(cx.inputs, &mut cx.drafts.memory.runs.journal, cx.outputs);

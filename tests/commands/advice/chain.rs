@@ -54,7 +54,7 @@ async fn the_upstream_is_repaired_first_and_both_commands_can_be_pasted_at_once(
     }
     user.cluster.set_bad_times("etl", &[]).await;
     let outputs = user.run_at_once(&[REPAIR_ETL, REPAIR_REPORT]).await;
-    assert_shows(&outputs[1], &["Each run waits until etl has succeeded for its time"]);
+    assert_shows(&outputs[1], &["Each run waits until etl has succeeded for the times that it needs"]);
     assert_complete_and_in_order(user).await;
 }
 
@@ -98,4 +98,19 @@ async fn an_upstream_that_has_failed_and_is_then_paused_is_backfilled_and_resume
         user.expect(0, command).await;
     }
     assert_complete_and_in_order(user).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_says_that_it_waits_for_its_upstream_or_leaves_a_time_out() {
+    let mut user = start(&["07:55:00"]).await;
+    user.cluster.pass_until("07:58:00").await;
+    let backfill = "backfill report --from 07:55 --to 07:55";
+    assert_shows(&user.expect(0, backfill).await, &["1 run, Mon 2026-03-02 07:55 UTC, will be held until etl"]);
+    assert_shows(&user.expect(0, "explain report").await, &["has runs left to start, and waits for etl", REPAIR_ETL]);
+
+    user.cluster.pass_until("08:13:00").await;
+    let waited = user.expect(1, &format!("{backfill} --wait")).await;
+    assert_shows(&waited, &["will be left out and outstanding", "1 of 1 times got no run", "1 run did not succeed"]);
+    assert!(user.cluster.successes_of("report").iter().all(|success| success.time != at("07:55:00")));
+    user.cluster.end().await;
 }

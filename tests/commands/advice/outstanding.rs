@@ -3,7 +3,7 @@
 use cronjob_controller::model::WallTime;
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, Fault};
+use super::cluster::{Cluster, Fault, at};
 use super::rows::{MissedRuns, Mode};
 use super::user::User;
 use crate::dashboard::served::{Served, assert_shows, between};
@@ -285,7 +285,7 @@ async fn no_command_is_advised_until_a_time_whose_work_may_be_done_is_dismissed(
     assert!(!user.expect(0, "history task").await.contains("Sidecar"));
     assert_eq!(user.advised_changes("task").await, [""; 0]);
     let dry_run = user.expect(0, &format!("{BACKFILL_FAILED} --dry-run")).await;
-    assert_shows(&dry_run, &["Fri 2026-01-09 02:00 UTC had finished, so it may have done its work"]);
+    assert_shows(&dry_run, &["The run for Fri 2026-01-09 02:00 UTC may have done its work"]);
 
     user.expect(0, "dismiss task --from 2026-01-09 --to 2026-01-09").await;
     assert_eq!(user.advised_changes("task").await, [BACKFILL_FAILED]);
@@ -318,4 +318,79 @@ async fn a_failing_cronjob_in_tokyo_shows_its_outstanding_time_as_dismiss_takes_
 
     user.expect(0, "dismiss task --from 2026-01-03 --to 2026-01-03").await;
     assert_eq!(outstanding(&mut user).await, days([]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_whose_time_has_succeeded_since_is_shown_as_settled() {
+    let mut user = with_bad_days().await;
+    user.expect(0, "backfill task --failed --from 2026-01-20 --wait").await;
+    // Later runs push the entry of that success out of the history, and the failed Job stays.
+    user.expect(0, "backfill task --from 2025-12-01 --to 2025-12-12").await;
+    user.cluster.pass_until_idle().await;
+
+    let runs = user.json("history task").await["items"].take();
+    let failed = runs.as_array().unwrap().iter().find(|run| run["outcome"] == "Failed").unwrap();
+    assert_eq!((&failed["scheduledTime"], &failed["outstanding"]), (&json!(timestamp(20)), &json!(0)));
+    let table = user.expect(0, "history task").await;
+    let row = table.lines().find(|line| line.contains("2026-01-20")).unwrap();
+    assert!(table.contains("OUTSTANDING") && row.contains(" no "), "{table}");
+    let explained = user.expect(0, "explain task --at 2026-01-20").await;
+    assert_shows(&explained, &["; not outstanding any more", "needs no further run"]);
+    assert!(!explained.contains("--from"), "{explained}");
+    user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn resume_says_which_times_are_too_old_to_start() {
+    let mut cronjob = adopted("task", "50-54 7 * * *");
+    cronjob["metadata"]["annotations"] =
+        json!({"cronjob-controller.dev/missed-runs": "all", "cronjob-controller.dev/missed-runs-limit": "2"});
+    cronjob["spec"]["suspend"] = true.into();
+    let mut user = User::new(Cluster::with_cronjobs(Mode::Adopted, MissedRuns::All, [cronjob]).await);
+    user.cluster.pass_until("07:56:00").await;
+    let times = "3 scheduled times, Mon 2026-03-02 07:50 UTC to Mon 2026-03-02 07:52 UTC, are too old to start";
+    assert_shows(&user.expect(0, "resume task --dry-run").await, &[times, "would be outstanding"]);
+    assert_shows(&user.expect(0, "resume task").await, &[times, "will be outstanding", BACKFILL_FAILED, "2 runs"]);
+    user.cluster.pass_until_idle().await;
+    assert_eq!(outstanding(&mut user).await, ["07:50:00", "07:51:00", "07:52:00"].map(at));
+    user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn backfill_failed_with_wait_fails_if_a_dismissal_calls_off_one_of_its_runs() {
+    let mut user = with_bad_days().await;
+    let (code, printed) =
+        user.run_beside("backfill task --failed --wait", "dismiss task --from 2026-01-09 --to 2026-01-09").await;
+    assert_eq!(code, Some(1), "{printed}");
+    assert_shows(&printed, &["1 of 3 runs did not start, because their times were dismissed"]);
+    assert_eq!(succeeded(&mut user).await, days([3, 20]));
+    user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_command_keeps_the_request_of_an_active_backfill() {
+    let mut user = with_daily_cronjob().await;
+    user.expect(0, "backfill task --from 2026-01-03 --to 2026-01-03").await;
+    user.cluster.pass(2).await;
+    let history: Value = user.cluster.annotations()[HISTORY].as_str().unwrap().parse().unwrap();
+    let active = &history["requests"][0];
+    assert_eq!((&active["done"], &active["active"]), (&json!(true), &json!([timestamp(3)])));
+    user.expect(0, "backfill task --from 2026-01-04 --to 2026-01-04").await;
+    let key = format!("cronjob-controller.dev/run.{}", active["id"].as_str().unwrap());
+    assert!(user.cluster.annotations()[key].is_string());
+    user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_time_with_an_unknown_result_is_outstanding_and_its_work_may_be_done() {
+    let mut user = with_daily_cronjob().await;
+    let active =
+        json!([{"id": "lost", "backfill": true, "through": timestamp(3), "done": true, "active": [timestamp(3)]}]);
+    edit_history(&mut user, |history| history["requests"] = active).await;
+    assert_eq!(outstanding(&mut user).await, days([3]));
+    let doubt =
+        "The Job for Sat 2026-01-03 02:00 UTC was deleted before its result was seen, so it may have done its work";
+    assert_shows(&user.expect(0, "explain task").await, &[doubt]);
+    assert_eq!(user.advised_changes("task").await, [""; 0]);
+    user.cluster.end().await;
 }

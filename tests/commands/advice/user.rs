@@ -77,6 +77,18 @@ impl User {
         outputs
     }
 
+    /// Runs `waiting`, and `other` once that has made its request `failed`. Returns the exit code and the stderr of `waiting`.
+    pub(super) async fn run_beside(&mut self, waiting: &str, other: &str) -> (Option<i32>, String) {
+        let process = self.spawn(waiting);
+        while !self.cluster.annotations().to_string().contains(":\"failed ") {
+            tokio::task::spawn_blocking(|| std::thread::sleep(STEP / 10)).await.unwrap();
+            tokio::time::sleep(STEP).await;
+        }
+        self.expect(0, other).await;
+        let output = self.output_of(process, true).await;
+        (output.status.code(), text(&output.stderr))
+    }
+
     /// The arguments of the commands that `explain` advises with these `arguments`, apart from those that only read.
     pub(super) async fn advised_changes(&mut self, arguments: &str) -> Vec<String> {
         let explanation = self.json(&format!("explain {arguments}")).await;

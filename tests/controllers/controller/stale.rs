@@ -301,6 +301,8 @@ async fn a_job_that_succeeds_and_is_deleted_before_a_relist_is_not_reported_as_u
     let mut every_time = cronjob("k", "0 * * * *", json!({}));
     every_time["metadata"]["annotations"]["cronjob-controller.dev/missed-runs"] = json!("all");
     world.create(&every_time).await;
+    // A finalizer would keep the Job.
+    world.denies_reviews = true;
     world.start();
     world.pass_until("2026-03-01T10:00:30Z").await;
     let name = &world.job_names(jobs(), "k").await.remove(0);
@@ -317,7 +319,7 @@ async fn a_job_that_succeeds_and_is_deleted_before_a_relist_is_not_reported_as_u
     let history: Value = serde_json::from_str(stored["metadata"]["annotations"][HISTORY].as_str().unwrap()).unwrap();
     assert_eq!(history["runs"][0]["result"], "unknown", "{history}");
     assert!(history["runs"][0].get("deleted").is_none(), "{history}");
-    assert!(history["outstanding"].get("times").is_none(), "{history}");
+    assert_eq!(history["outstanding"]["times"][0][0], "2026-03-01T10:00:00Z", "{history}");
     world.end().await;
 }
 

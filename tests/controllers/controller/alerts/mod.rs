@@ -27,6 +27,7 @@ mod late_runs;
 mod logs;
 mod masking;
 mod outstanding;
+mod owed;
 mod queues;
 mod receivers;
 mod recoveries;

@@ -8,7 +8,7 @@ use crate::controller::apis::HISTORY;
 const BAD_DAYS: [&str; 3] = [BAD_DAY, "2026-02-09T08:00:00Z", "2026-02-20T08:00:00Z"];
 const DISMISSED: &str = "had its outstanding times dismissed";
 
-fn every_time(schedule: &str, spec: Value) -> Value {
+pub(super) fn every_time(schedule: &str, spec: Value) -> Value {
     annotated(BATCH.cronjob(schedule, "1h", spec), "missed-runs", "all")
 }
 
@@ -21,7 +21,7 @@ impl Scene {
         scene
     }
 
-    async fn outstanding(&self) -> Vec<String> {
+    pub(super) async fn outstanding(&self) -> Vec<String> {
         serde_json::from_value(self.listed().await["outstanding"]["times"].take()).unwrap_or_default()
     }
 
@@ -30,7 +30,7 @@ impl Scene {
     }
 
     /// Rewrites the history with `edit` while no controller runs.
-    async fn restart_with(&mut self, edit: impl FnOnce(&mut serde_json::Map<String, Value>)) {
+    pub(super) async fn restart_with(&mut self, edit: impl FnOnce(&mut serde_json::Map<String, Value>)) {
         self.world.kill().await;
         let mut history = self.api.history(&self.world);
         edit(history.as_object_mut().unwrap());
@@ -243,7 +243,7 @@ async fn without_the_policy_nothing_enters_and_adding_it_later_raises_no_old_fai
 }
 
 #[tokio::test(start_paused = true)]
-async fn missed_times_enter_and_deliberate_skips_do_not() {
+async fn missed_and_suspended_times_enter_and_excluded_ones_do_not() {
     let cronjob = annotated(every_time("0-9 8 * * *", json!({})), "missed-runs-limit", "2");
     let mut scene = Scene::after_run(annotated(cronjob, "exclude", "Sun 08:03..08:04"), "Complete").await;
     scene.until("08:01:05").await;
@@ -258,7 +258,7 @@ async fn missed_times_enter_and_deliberate_skips_do_not() {
     scene.end_jobs(Jobs::Kept, |_| false).await;
 
     scene.expect("08:20:00", "Incomplete").await;
-    assert_eq!(scene.outstanding().await, ["08:02:00", "08:04:00"].map(today), "{}", scene.api.history(&scene.world));
+    assert_eq!(scene.outstanding().await, ["08:02:00", "08:04:00", "08:07:00"].map(today));
     assert_eq!(scene.chat()[0], "missed a run");
     scene.end().await;
 }

@@ -1,4 +1,4 @@
-//! The annotation `after` between two CronJobs with `missed-runs: all`: a run waits for its own period.
+//! The annotation `after` for backfills, and between two CronJobs with `missed-runs: all`: a run waits for its inputs.
 
 use serde_json::json;
 
@@ -6,6 +6,7 @@ use super::{Crowd, HOURLY};
 use crate::controller::apis::{APIS, Api};
 use crate::controller::policies::restart;
 
+const DAILY: &str = "0 2 * * *";
 const TODAY: &str = "2026-03-01..2026-03-01";
 
 /// `report` runs after `etl`, which takes 10 minutes. Both are due hourly.
@@ -22,6 +23,11 @@ impl Crowd {
         self.set_outcome("etl", "fail").await;
         self.until("08:30:00").await;
         self.set_outcome("etl", "complete").await;
+    }
+
+    /// When the Jobs of the CronJob `name` were created, in minutes since 08:00.
+    fn starts_of(&self, name: &str) -> Vec<i64> {
+        self.spans().iter().filter(|span| span.owner == name).map(|span| span.start / 60_000).collect()
     }
 
     fn has_outstanding(&self, name: &str) -> bool {
@@ -74,9 +80,7 @@ async fn a_manual_run_does_not_stand_in_for_the_periods_of_a_suspended_upstream(
         assert_eq!(crowd.order(), "etl");
         crowd.edit("etl", json!({"spec": {"suspend": false}})).await;
         crowd.until("09:50:00").await;
-        let reports = Vec::from_iter(crowd.spans().into_iter().filter(|span| span.owner == "report"));
-        // In minutes since 08:00.
-        assert_eq!(Vec::from_iter(reports.iter().map(|span| span.start / 60_000)), [90, 100]);
+        assert_eq!(crowd.starts_of("report"), [90, 100]);
         crowd.end().await;
     }
 }
@@ -111,16 +115,146 @@ async fn a_deliberate_skip_is_passed_on_although_a_later_period_has_succeeded() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plain_backfill_and_a_dependent_without_the_policy_do_not_wait_for_the_period() {
+async fn a_dependent_without_the_policy_waits_for_the_period_only_in_a_backfill() {
     let crowd = pair(APIS[0], "latest").await;
     crowd.fail_first_period().await;
     crowd.annotate("etl", json!({"run.manual": "now"})).await;
     crowd.until("08:50:00").await;
     assert_eq!(crowd.outcomes("report"), ["08:00 succeeded"]);
 
-    crowd.annotate("report", json!({"missed-runs": "all", "run.again": "2026-03-01T08:00..2026-03-01T08:00"})).await;
+    crowd.annotate("report", json!({"run.again": "2026-03-01T08:00..2026-03-01T08:00"})).await;
     crowd.until("08:55:00").await;
-    assert_eq!(crowd.order(), "etl etl report report");
-    assert!(crowd.has_outstanding("etl"));
+    assert_eq!(crowd.order(), "etl etl report");
     crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_waits_for_the_backfill_of_its_upstream_and_for_no_time_that_is_not_owed() {
+    for (api, policy) in [(APIS[0], "all"), (APIS[0], "latest"), (APIS[1], "all")] {
+        let crowd = Crowd::new(api);
+        crowd.add("etl", DAILY, "10m", json!({"missed-runs": policy, "max-active": "1"})).await;
+        crowd.add("report", DAILY, "1m", json!({"after": "etl", "missed-runs": policy})).await;
+        crowd.annotate("etl", json!({"run.days": "2026-02-02..2026-02-03"})).await;
+        crowd.annotate("report", json!({"run.days": "2026-02-01..2026-02-03 force"})).await;
+        crowd.until("08:30:00").await;
+        assert_eq!(crowd.starts_of("report"), [0, 9, 19], "{:?}", crowd.spans());
+        assert!(crowd.message("report", "RequestWaiting").contains("waits for CronJob etl"));
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_passes_over_a_time_whose_input_is_lost_and_goes_on() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("etl", DAILY, "1m", json!({})).await;
+    crowd.add("report", DAILY, "1m", json!({"after": "etl"})).await;
+    crowd.set_outcome("etl", "fail").await;
+    crowd.annotate("etl", json!({"run.bad": "2026-02-02..2026-02-02"})).await;
+    crowd.set_outcome("etl", "complete").await;
+    crowd.annotate("report", json!({"run.days": "2026-02-02..2026-02-03"})).await;
+    crowd.until("08:10:00").await;
+    assert_eq!(crowd.order(), "etl", "it waits until the upstream has succeeded for a later time");
+
+    crowd.annotate("etl", json!({"run.good": "2026-02-03..2026-02-03"})).await;
+    crowd.until("08:20:00").await;
+    assert_eq!(crowd.order(), "etl etl report");
+    assert_eq!(crowd.history("report")["outstanding"]["times"][0][0], "2026-02-02T02:00:00Z");
+    assert!(crowd.message("report", "RunSkipped").contains("outstanding time of CronJob etl"));
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_leaves_out_what_the_root_of_its_chain_excludes_but_not_what_it_has_paused() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("extract", DAILY, "1m", json!({"exclude": "2026-02-02", "pause-until": "2026-04-01"})).await;
+    crowd.add("load", DAILY, "1m", json!({"after": "extract"})).await;
+    crowd.add("report", DAILY, "1m", json!({"after": "load", "run.days": "2026-02-01..2026-02-03"})).await;
+    crowd.until("08:10:00").await;
+    assert_eq!(crowd.order(), "report report");
+    assert!(!crowd.has_outstanding("report"));
+    assert!(crowd.message("report", "RunSkipped").contains("Skipped 2026-02-02T02:00:00Z"));
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollup_needs_every_input_of_its_window_and_one_lost_input_does_not_stop_it() {
+    for api in APIS {
+        let crowd = Crowd::new(api);
+        crowd.add("etl", "*/10 * * * *", "1m", json!({"missed-runs": "all"})).await;
+        crowd.add("rollup", "40 * * * *", "1m", json!({"after": "etl", "missed-runs": "all"})).await;
+        crowd.until("08:05:00").await;
+        crowd.set_outcome("etl", "fail").await;
+        crowd.until("08:15:00").await;
+        crowd.set_outcome("etl", "complete").await;
+        crowd.until("09:45:00").await;
+        assert_eq!(crowd.outcomes("rollup"), ["08:40 Dependency etl", "09:40 succeeded"]);
+
+        crowd.annotate("rollup", json!({"run.again": format!("failed {TODAY}")})).await;
+        crowd.until("09:47:00").await;
+        crowd.annotate("etl", json!({"run.again": format!("failed {TODAY}")})).await;
+        crowd.until("09:49:30").await;
+        assert_eq!(crowd.starts_of("rollup"), [101, 108]);
+        assert!(!crowd.has_outstanding("rollup"));
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_of_the_upstreams_schedule_releases_no_run() {
+    // The second dependent has the failed time in the window of its first run only.
+    for (schedule, edited) in [(HOURLY, "45 * * * *"), ("0,20 8 * * *", "*/5 * * * *")] {
+        let crowd = Crowd::new(APIS[0]);
+        crowd.add("etl", HOURLY, "1m", json!({"missed-runs": "all"})).await;
+        crowd.add("report", schedule, "1m", json!({"after": "etl", "missed-runs": "all"})).await;
+        crowd.fail_first_period().await;
+        crowd.edit("etl", json!({"spec": {"schedule": edited}})).await;
+        crowd.until("08:55:00").await;
+        assert_eq!(crowd.starts_of("report"), [0; 0], "{edited}");
+        assert!(crowd.has_outstanding("report"));
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_exclusion_is_passed_on_after_the_history_has_dropped_its_entry() {
+    for (key, value) in [("exclude", "Sun 08:00..08:01"), ("pause-until", "2026-03-01T08:01")] {
+        let crowd = Crowd::new(APIS[0]);
+        crowd.add("etl", "* * * * *", "5s", json!({"missed-runs": "all", key: value})).await;
+        crowd.add("report", "0,1 8 * * *", "1m", json!({"after": "etl", "missed-runs": "all"})).await;
+        crowd.edit("report", json!({"spec": {"suspend": true}})).await;
+        crowd.until("08:20:30").await;
+        crowd.annotate("etl", json!({key: null})).await;
+        crowd.edit("report", json!({"spec": {"suspend": false}})).await;
+        crowd.until("08:25:00").await;
+        assert_eq!(crowd.outcomes("report"), ["08:00 UpstreamSkipped etl", "08:01 succeeded"], "{key}");
+        assert!(!crowd.has_outstanding("report"));
+        crowd.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_exclusion_that_is_added_later_skips_no_run_whose_input_has_succeeded() {
+    let crowd = pair(APIS[0], "all").await;
+    crowd.edit("report", json!({"spec": {"suspend": true}})).await;
+    crowd.until("09:20:00").await;
+    crowd.annotate("etl", json!({"exclude": "Sun", "pause-until": "2026-03-02"})).await;
+    crowd.edit("report", json!({"spec": {"suspend": false}})).await;
+    crowd.until("09:30:00").await;
+    assert_eq!(crowd.outcomes("report"), ["08:00 succeeded", "09:00 succeeded"]);
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_manual_run_of_the_upstream_neither_releases_a_run_nor_makes_it_miss() {
+    for dismisses in [false, true] {
+        let crowd = pair(APIS[0], "all").await;
+        crowd.fail_first_period().await;
+        if dismisses {
+            crowd.annotate("etl", json!({"run.old": format!("dismiss {TODAY}")})).await;
+        }
+        crowd.annotate("etl", json!({"run.manual": "now"})).await;
+        crowd.until("08:55:00").await;
+        assert_eq!((crowd.order(), crowd.outcomes("report")), ("etl etl".to_owned(), vec![]));
+        crowd.end().await;
+    }
 }

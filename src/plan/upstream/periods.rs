@@ -1,0 +1,233 @@
+//! What `after` means where each scheduled time has work of its own: for every backfill, and for scheduled runs if both
+//! CronJobs have `missed-runs: all`.
+//!
+//! The *window* of a run begins after the previous time of the dependent's schedule, and ends with the run's own time.
+//! Its *inputs* are the upstream's times in that window, and the upstream's newest time up to the run's. The run starts
+//! only when no input is owed or still to start.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use chrono::TimeDelta;
+
+use super::{FindUpstream, MAX_VISITED, Need, SECOND, Upstream, UpstreamState};
+use crate::model::{JobObject, WallTime, unix_minutes};
+use crate::plan::{Budget, Plan, RequestKind, RunId, UserTime};
+
+impl Upstream {
+    /// Whether this controller keeps track of each of its scheduled times. That goes on while its adoption has a lapse.
+    pub(super) fn owes_every_time(&self) -> bool {
+        let cronjob = self.plan.cronjob();
+        cronjob.needs_every_time() || cronjob.history.get().log.owed.is_some() && !self.plan.is_released()
+    }
+
+    pub(super) fn state_of_period(&self, need: &Need, find: FindUpstream<'_>) -> UpstreamState {
+        let (needed, succeeded) = (self.plan.needed_for(need.at), self.succeeded_through());
+        let is_scheduled = need.request.is_none();
+        if is_scheduled
+            && self.plan.lost_to_clock_change(need.at).is_some_and(|lost| Some(lost) > needed.max(succeeded))
+        {
+            return UpstreamState::Skipped;
+        }
+        if need.request != Some(RequestKind::Failed)
+            && let Some(needed) = needed
+            && self.oldest_missing(needed..=needed).is_none()
+            && self.is_excluded(needed, need, find)
+        {
+            return UpstreamState::Skipped;
+        }
+        let inputs = self.plan.inputs(need);
+        if self.oldest_lost(need, &inputs).is_some_and(|lost| succeeded > Some(lost)) {
+            return UpstreamState::Lost;
+        }
+        let lacks_success = is_scheduled && (succeeded.is_none() || succeeded < needed);
+        if lacks_success || self.oldest_missing(inputs).is_some() {
+            UpstreamState::Awaited
+        } else {
+            UpstreamState::Succeeded
+        }
+    }
+
+    /// The time of this upstream that keeps the run of `need` from starting.
+    pub(crate) fn awaited_time(&self, need: &Need) -> Option<WallTime> {
+        if !self.counts_periods(need) {
+            return self.plan.needed_for(need.at);
+        }
+        let inputs = self.plan.inputs(need);
+        self.oldest_outstanding(&inputs)
+            .or_else(|| self.oldest_missing(inputs))
+            .or_else(|| self.plan.needed_for(need.at))
+    }
+
+    /// Whether an input of the run of `need` is outstanding.
+    pub(crate) fn has_outstanding_input(&self, need: &Need) -> bool {
+        self.counts_periods(need) && self.oldest_outstanding(&self.plan.inputs(need)).is_some()
+    }
+
+    /// The newest scheduled time with a success. Manual runs do not count.
+    fn succeeded_through(&self) -> Option<WallTime> {
+        let history = self.plan.cronjob().history.get();
+        let recorded = match self.plan.owed_in(history) {
+            Some(owed) => owed.succeeded_through,
+            None => self.plan.listed_successes(history).map(|run| run.at).max(),
+        };
+        self.succeeded_jobs().filter_map(|run| run.time()).max().max(recorded)
+    }
+
+    /// The scheduled runs and backfills whose Jobs show a success. The history may not have it yet.
+    fn succeeded_jobs(&self) -> impl Iterator<Item = RunId> {
+        let run_of = |job: &Arc<JobObject>| {
+            let Some((id, at)) = job.request.as_deref() else { return job.scheduled_time.map(RunId::Scheduled) };
+            let run = RunId::Backfill(id.clone(), *at);
+            run.names(self.plan.cronjob()).iter().any(|name| **name == *job.key.name).then_some(run)
+        };
+        self.jobs.iter().filter(|job| job.succeeded).filter_map(run_of)
+    }
+
+    fn oldest_outstanding(&self, range: &RangeInclusive<WallTime>) -> Option<WallTime> {
+        if self.plan.is_released() {
+            return None;
+        }
+        let set = self.plan.outstanding();
+        let unlisted = set.remainder().filter(|remainder| remainder.overlaps(range));
+        let unlisted = unlisted.map(|remainder| remainder.first.max(*range.start()));
+        unlisted.into_iter().chain(set.times_within(range.clone()).next()).min()
+    }
+
+    /// The oldest of the `inputs` that the run of `need` does not wait for, once a later time has succeeded.
+    fn oldest_lost(&self, need: &Need, inputs: &RangeInclusive<WallTime>) -> Option<WallTime> {
+        let oldest = self.oldest_outstanding(inputs)?;
+        match need.request {
+            // Its later runs must not wait behind a repair, which may itself wait for ever.
+            None => Some(oldest),
+            Some(RequestKind::Run) => {
+                let (set, prospects) =
+                    (self.plan.outstanding(), self.plan.prospects(self.plan.cronjob().history.get()));
+                let mut times = std::iter::once(oldest).chain(set.times_within(inputs.clone()));
+                times.find(|at| prospects.of(*at).is_none())
+            }
+            Some(RequestKind::Failed | RequestKind::Dismiss) => None,
+        }
+    }
+
+    /// The oldest time in `range` that is owed or still to start.
+    fn oldest_missing(&self, range: RangeInclusive<WallTime>) -> Option<WallTime> {
+        if self.plan.is_released() {
+            return None;
+        }
+        let candidates = [
+            self.oldest_outstanding(&range),
+            self.oldest_active(&range),
+            self.oldest_pending(&range),
+            self.oldest_to_backfill(&range),
+        ];
+        candidates.into_iter().flatten().min()
+    }
+
+    /// The oldest time in `range` that is owed without being outstanding.
+    fn oldest_active(&self, range: &RangeInclusive<WallTime>) -> Option<WallTime> {
+        let (cronjob, history) = (self.plan.cronjob(), self.plan.cronjob().history.get());
+        let mut runs = Vec::new();
+        if let Some(owed) = &history.log.owed {
+            runs.extend(owed.times_within(range.clone()).map(RunId::Scheduled));
+        }
+        if self.owes_every_time() {
+            // The status of a Volcano CronJob is written before its history.
+            let stored_through = history.log.owed.as_ref().and_then(|owed| owed.started_through);
+            let listed = cronjob.status.active.iter().filter_map(|job| RunId::minute_in(cronjob, &job.name));
+            runs.extend(listed.filter(|at| Some(*at) > stored_through).map(RunId::Scheduled));
+        }
+        for progress in &history.scheduling.requests {
+            runs.extend(progress.owed_times().map(|at| RunId::Backfill(progress.id.clone(), at)));
+        }
+        let by_minute = |run: &RunId| (run.request().cloned(), run.time().map(unix_minutes));
+        let succeeded = BTreeSet::from_iter(self.succeeded_jobs().map(|run| by_minute(&run)));
+        let open = runs.iter().filter(|run| !succeeded.contains(&by_minute(run)));
+        open.filter_map(RunId::time).filter(|at| range.contains(at)).min()
+    }
+
+    /// The oldest time in `range` that the schedule has yet to start or pass over, unless a backfill has completed it.
+    fn oldest_pending(&self, range: &RangeInclusive<WallTime>) -> Option<WallTime> {
+        if !self.owes_every_time() {
+            return None;
+        }
+        let pending_runs = self.plan.stored_pending_runs().ok()?;
+        let first = pending_runs.first_unrecorded()?;
+        let owed = self.plan.owed_in(self.plan.cronjob().history.get())?;
+        let later = pending_runs.runs_between(pending_runs.since(Some(*range.start() - SECOND)), *range.end());
+        let first = Some(first).filter(|at| range.contains(at) && pending_runs.exclusion(*at).is_none());
+        first.into_iter().chain(later).find(|at| !owed.completed.contains(*at))
+    }
+
+    /// The oldest time in `range` that an open backfill has yet to start.
+    fn oldest_to_backfill(&self, range: &RangeInclusive<WallTime>) -> Option<WallTime> {
+        let (cronjob, pending_runs) = (self.plan.cronjob(), self.plan.pending_runs().ok()?);
+        let mut times = Vec::new();
+        for request in cronjob.open_requests().filter(|request| request.kind == RequestKind::Run) {
+            let Some(requested) = request.resolved_range(pending_runs.zone()) else { continue };
+            let through = cronjob.history.get().progress(&request.id).and_then(|progress| progress.through);
+            let (from, to) = (*requested.start().max(range.start()), *requested.end().min(range.end()));
+            let overlap = (UserTime::Exact(from), UserTime::Exact(to));
+            times.extend(pending_runs.next_backfill(overlap, through, &mut Budget::full()).unwrap_or(Some(from)));
+        }
+        times.into_iter().min()
+    }
+
+    /// Whether the run of `need` is skipped because a policy excludes its `needed` time.
+    fn is_excluded(&self, needed: WallTime, need: &Need, find: FindUpstream<'_>) -> bool {
+        if need.request.is_some() {
+            return self.is_listed_in_chain(needed, find);
+        }
+        let Ok(pending_runs) = self.plan.stored_pending_runs() else { return false };
+        if pending_runs.first_unrecorded().is_some_and(|first| first <= needed) {
+            return pending_runs.exclusion(needed).is_some();
+        }
+        let owed = self.plan.owed_in(self.plan.cronjob().history.get());
+        let recorded = owed.and_then(|owed| owed.excluded.contains(needed));
+        recorded.unwrap_or_else(|| self.is_listed_in_chain(needed, find))
+    }
+
+    /// Whether `exclude` or a calendar lists the time `at` of this upstream, or the time that it needs further up.
+    fn is_listed_in_chain(&self, at: WallTime, find: FindUpstream<'_>) -> bool {
+        let (mut open, mut visited) = (vec![(self.clone(), at)], BTreeSet::new());
+        while let Some((upstream, at)) = open.pop() {
+            if upstream.plan.pending_runs().is_ok_and(|pending_runs| pending_runs.is_listed(at)) {
+                return true;
+            }
+            for name in &upstream.plan.cronjob().policy().after {
+                if visited.len() < MAX_VISITED
+                    && visited.insert((name.clone(), at))
+                    && let Some(next) = find(upstream.flavor, name)
+                    && let Some(needed) = next.plan.needed_for(at)
+                {
+                    open.push((next, needed));
+                }
+            }
+        }
+        false
+    }
+}
+
+impl Plan {
+    /// Whether another controller runs the CronJob. Nobody can repair or dismiss its owed times then.
+    fn is_released(&self) -> bool {
+        let scheduling = &self.cronjob.history.get().scheduling;
+        scheduling.observed.is_some() && scheduling.lapsed.is_none()
+    }
+
+    /// The range of this upstream's times that are inputs of the run of `need`.
+    fn inputs(&self, need: &Need) -> RangeInclusive<WallTime> {
+        let history = self.cronjob.history.get();
+        let newest = self.pending_runs().ok().and_then(|pending_runs| super::newest_up_to(pending_runs, need.at));
+        let first = match self.edit_after(newest) {
+            // The schedule that applied then is gone. An owed time is the newest one if its successor came later.
+            Some(edited) => {
+                let gap_s = history.log.owed.as_ref().map_or(0, |owed| owed.former_gap_s);
+                Some(edited.min(need.at) - TimeDelta::seconds(gap_s.into()) + SECOND)
+            }
+            None => newest,
+        };
+        first.map_or(need.window_start, |first| first.min(need.window_start))..=need.at
+    }
+}
