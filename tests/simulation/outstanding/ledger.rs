@@ -47,6 +47,8 @@ struct Era {
     applies: RangeInclusive<Wall>,
     /// From then on, every leader knows of the next era.
     outdated: Ms,
+    /// The last scheduled run before it began.
+    last_run: Wall,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -259,7 +261,8 @@ impl Ledger {
             self.periods.entry(*time).or_default();
         }
         let applies = after + 1..=Wall::MAX;
-        self.eras.push(Era { timetable, wants_all: version.wants_all, applies, outdated: Ms::MAX });
+        let Version { wants_all, last_run, .. } = *version;
+        self.eras.push(Era { timetable, wants_all, applies, outdated: Ms::MAX, last_run });
 
         let wants_all = self.wants_all();
         for (time, period) in &mut self.periods {
@@ -369,6 +372,14 @@ impl Ledger {
     /// The newest scheduled time up to `time`, by each schedule that it has had.
     pub(super) fn newest_times(&self, time: Wall) -> impl Iterator<Item = Wall> {
         self.eras.iter().filter_map(move |era| era.timetable.range(..=time).next_back().map(|(newest, _)| *newest))
+    }
+
+    /// The oldest time whose success can release a dependent's scheduled run for `time`. If an edit has come after the
+    /// newest time up to then, that is the last run before the edit.
+    pub(super) fn needed_for(&self, time: Wall) -> Wall {
+        let newest = self.newest_times(time).min().unwrap();
+        let edits = self.eras.windows(2).filter(|pair| newest <= *pair[0].applies.end());
+        edits.map(|pair| pair[1].last_run).fold(newest, Wall::min)
     }
 
     pub(super) fn has_success_from(&self, time: Wall) -> bool {

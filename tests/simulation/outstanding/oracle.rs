@@ -205,7 +205,7 @@ impl Oracle {
         }
     }
 
-    /// Whether an input of `time` can be outstanding, while the upstream has succeeded for a later time.
+    /// Whether an input of `time` can be outstanding without a repair, while the upstream has succeeded for a later time.
     fn may_lack_input(&self, watched: &Watched, time: Wall) -> bool {
         let Some(upstream) = watched.upstream(&self.all) else { return false };
         let known = upstream.faults.known_at(watched.ledger.faults.known_at(self.found.now));
@@ -213,7 +213,8 @@ impl Oracle {
         let first = window.chain(upstream.newest_times(time)).min().unwrap();
         upstream.periods.range(first..=time).any(|(input, period)| {
             let may_be_lost = period.may_be_lost(|run| !run.was_active_since(known) && !run.may_be_hidden);
-            (may_be_lost || period.dismissed >= Some(known)) && upstream.has_success_from(input + 1)
+            let is_repeated = period.runs.iter().any(|run| run.created < known && run.end.is_none());
+            (may_be_lost || period.dismissed >= Some(known)) && !is_repeated && upstream.has_success_from(input + 1)
         })
     }
 
@@ -262,7 +263,7 @@ impl Oracle {
                 self.found.blame(Invariant::UpstreamFirst, watched, job.time, &what);
             }
         }
-        if is_scheduled && !upstream.has_success_from(upstream.newest_times(job.time).min().unwrap()) {
+        if is_scheduled && !upstream.has_success_from(upstream.needed_for(job.time)) {
             self.found.blame(Invariant::UpstreamFirst, watched, job.time, "has started without a success upstream");
         }
         let case = match successes {
