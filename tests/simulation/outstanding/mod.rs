@@ -144,6 +144,8 @@ fn the_oracle_notices_a_set_that_is_erased_or_invented() {
         let cron = crons(plan.seed).into_iter().find(|cron| cron.named.name == name).unwrap().named;
         plan.actions.push((plan.chaos - 1, engine::Action::Deed(Action::SetOutstanding { cron, set })));
         plan.actions.sort_by_key(|(at, _)| *at);
-        assert_eq!(seeds::judged(&plan).first().map(|it| it.invariant), Some(invariant), "{name}");
+        let violations = seeds::judged(&plan);
+        let is_noticed = violations.iter().any(|it| it.invariant == invariant && it.about.ends_with(name));
+        assert!(is_noticed, "{name}: {violations:?}");
     }
 }
