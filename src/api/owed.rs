@@ -27,6 +27,7 @@ pub(super) struct WireOwed {
     excluded_after: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     former_gap: Option<u32>,
+    schedule: u32,
 }
 
 impl WireOwed {
@@ -41,6 +42,7 @@ impl WireOwed {
             excluded: CompactSeries(excluded.collect()),
             excluded_after: owed.excluded.unknown_through.map(Time),
             former_gap: Some(owed.former_gap_s).filter(|gap_s| *gap_s > 0),
+            schedule: owed.schedule,
         }
     }
 
@@ -58,6 +60,7 @@ impl WireOwed {
             succeeded_through: self.succeeded.map(|time| time.0),
             excluded: ExcludedTimes { ranges, unknown_through: self.excluded_after.map(|time| time.0) },
             former_gap_s: self.former_gap.unwrap_or(0),
+            schedule: self.schedule,
         })
     }
 }

@@ -27,8 +27,10 @@ pub(crate) struct Owed {
     /// The newest scheduled time with a success. Manual runs do not count.
     pub(crate) succeeded_through: Option<WallTime>,
     pub(crate) excluded: ExcludedTimes,
-    /// The longest distance from an owed time to the next one of the schedule that an edit has replaced.
+    /// The longest distance from an owed time to its neighbours in a schedule that an edit has replaced.
     pub(crate) former_gap_s: u32,
+    /// The fingerprint of the schedule that all this is up to date with.
+    pub(crate) schedule: u32,
 }
 
 /// The scheduled times that a policy has skipped, which the CronJobs that run after this one skip too.
@@ -96,6 +98,12 @@ impl ExcludedTimes {
             return Some(true);
         }
         (Some(at) > self.unknown_through).then_some(false)
+    }
+
+    /// Whether a range lies less than a day from `at`. Exclusions list days, or times of day.
+    pub(crate) fn has_range_near(&self, at: WallTime) -> bool {
+        let day = TimeDelta::days(1);
+        self.ranges.iter().any(|&(first, last)| first - at < day && at - last < day)
     }
 
     /// Adds the times from `first` to `last`. `previous` is the scheduled time before them.

@@ -157,6 +157,11 @@ impl ScheduleState {
         self.edited = Some(Box::new(Edited { cutoff: Cutoff { at, pending }, replaced }));
     }
 
+    /// Whether no reconcile has recorded the pending runs that an edit has dropped.
+    pub(super) fn has_replaced(&self) -> bool {
+        self.edited.as_ref().is_some_and(|edited| edited.replaced.is_some())
+    }
+
     pub(super) fn take_replaced(&mut self) -> Option<Box<PendingRuns>> {
         self.edited.as_mut()?.replaced.take()
     }

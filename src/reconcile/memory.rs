@@ -10,7 +10,7 @@ use super::ledger::{Observation, RunLedger};
 use super::step::{Attendance, GateState};
 use super::writes::{Freshness, PendingWrites};
 use crate::model::{CronJob, Cutoff, History, Uid, WallTime};
-use crate::plan::{CronJobObject, RunId};
+use crate::plan::CronJobObject;
 
 /// Kept by the actor of one CronJob and passed to each of its reconciles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,8 +35,6 @@ pub struct Memory {
     pub(super) recovered: bool,
     /// True if no open run request (a manual run or backfill) can have a Job that this actor does not know of.
     pub(super) requests_confirmed: bool,
-    /// The runs of backfills without an outcome whose Jobs this actor has seen running.
-    pub(super) seen_running: Box<[RunId]>,
     /// A hash of the configuration problems that were last reported, and of the period in which that happened.
     pub(super) reported_problems: u16,
     /// The interval of the `@every` for which `MinuteTaken` was emitted.

@@ -15,7 +15,7 @@ use super::cache::JobCache;
 use crate::model::{
     CronJob, CronJobStatus, Job, JobResult, ObjectKey, Uid, WallTime, compare_versions, is_newer_than_cached,
 };
-use crate::plan::CronJobObject;
+use crate::plan::{CronJobObject, RunId};
 
 /// How long a pending write overrides a cache that does not show it.
 pub(super) const BELIEVED_FOR: TimeDelta = TimeDelta::minutes(10);
@@ -43,6 +43,9 @@ struct Doubts {
     /// Active Jobs whose deletion ended with an unknown result: the outcome of their runs if it was applied, and when
     /// it was sent.
     deletions: BTreeMap<Uid, (JobResult, WallTime)>,
+    /// The runs of backfills without an outcome whose Jobs this actor has seen running. No earlier leader has deleted
+    /// those.
+    seen_running: Vec<RunId>,
 }
 
 /// What the API server returned for the CronJob after the cache showed `version`.
@@ -154,7 +157,7 @@ impl PendingWrites {
         self.doubts.take_if(|doubts| {
             doubts.checked.retain(|uid| shown.contains(uid));
             doubts.deletions.retain(|_, (_, sent)| is_recent(*sent, now));
-            doubts.checked.is_empty() && doubts.deletions.is_empty()
+            doubts.checked.is_empty() && doubts.deletions.is_empty() && doubts.seen_running.is_empty()
         });
         self.created.retain(|Created { job, .. }| {
             let order = version.and_then(|version| compare_versions(version, &job.resource_version));
@@ -202,6 +205,16 @@ impl PendingWrites {
     pub(super) fn unconfirmed_deletion(&self, uid: &Uid) -> Option<JobResult> {
         let (result, _) = self.doubts.as_ref()?.deletions.get(uid)?;
         Some(*result)
+    }
+
+    pub(super) fn has_seen_running(&self, run: &RunId) -> bool {
+        self.doubts.as_ref().is_some_and(|doubts| doubts.seen_running.contains(run))
+    }
+
+    pub(super) fn set_seen_running(&mut self, runs: Vec<RunId>) {
+        if !runs.is_empty() || self.doubts.is_some() {
+            self.doubts.get_or_insert_default().seen_running = runs;
+        }
     }
 
     pub(super) fn was_checked(&self, uid: &Uid) -> bool {

@@ -8,7 +8,7 @@ use crate::model::{
     FinishedRun, History, JobResult, Loss, MAX_LISTED, NotificationKind, Outstanding, Owed, Reason, Remainder, Removal,
     RunKey, RunRecord, SkippedRuns, WallTime, unix_minutes,
 };
-use crate::plan::{Plan, RunId};
+use crate::plan::{Plan, RunId, fingerprint};
 
 impl Plan {
     /// Has no started time. Those are taken from the Jobs.
@@ -18,6 +18,7 @@ impl Plan {
         let mut owed = Owed {
             completed: successes.iter().copied().filter(|at| Some(*at) > last_run).collect(),
             succeeded_through: successes.iter().copied().max().max(history.log.dropped_success),
+            schedule: fingerprint(&self.cronjob),
             ..Owed::default()
         };
         owed.excluded.unknown_through = history.log.trimmed_through;

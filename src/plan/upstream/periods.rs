@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
-use super::{FindUpstream, MAX_VISITED, Need, SECOND, Upstream, UpstreamState};
+use super::{FindUpstream, Need, SECOND, Upstream, UpstreamState};
 use crate::model::{JobObject, WallTime, unix_minutes};
 use crate::plan::{Budget, Plan, RequestKind, RunId, UserTime};
 
@@ -31,9 +31,9 @@ impl Upstream {
             return UpstreamState::Skipped;
         }
         if need.request != Some(RequestKind::Failed)
-            && let Some(needed) = needed
-            && self.oldest_missing(needed..=needed).is_none()
-            && self.is_excluded(needed, need, find)
+            && let Some(newest) = self.plan.newest_time(need.at)
+            && self.is_excluded(newest, !is_scheduled, find)
+            && self.oldest_missing(newest..=need.at).is_none()
         {
             return UpstreamState::Skipped;
         }
@@ -173,45 +173,11 @@ impl Upstream {
         }
         times.into_iter().min()
     }
-
-    /// Whether the run of `need` is skipped because a policy excludes its `needed` time.
-    fn is_excluded(&self, needed: WallTime, need: &Need, find: FindUpstream<'_>) -> bool {
-        if need.request.is_some() {
-            return self.is_listed_in_chain(needed, find);
-        }
-        let Ok(pending_runs) = self.plan.stored_pending_runs() else { return false };
-        if pending_runs.first_unrecorded().is_some_and(|first| first <= needed) {
-            return pending_runs.exclusion(needed).is_some();
-        }
-        let owed = self.plan.owed_in(self.plan.cronjob().history.get());
-        let recorded = owed.and_then(|owed| owed.excluded.contains(needed));
-        recorded.unwrap_or_else(|| self.is_listed_in_chain(needed, find))
-    }
-
-    /// Whether `exclude` or a calendar lists the time `at` of this upstream, or the time that it needs further up.
-    fn is_listed_in_chain(&self, at: WallTime, find: FindUpstream<'_>) -> bool {
-        let (mut open, mut visited) = (vec![(self.clone(), at)], BTreeSet::new());
-        while let Some((upstream, at)) = open.pop() {
-            if upstream.plan.pending_runs().is_ok_and(|pending_runs| pending_runs.is_listed(at)) {
-                return true;
-            }
-            for name in &upstream.plan.cronjob().policy().after {
-                if visited.len() < MAX_VISITED
-                    && visited.insert((name.clone(), at))
-                    && let Some(next) = find(upstream.flavor, name)
-                    && let Some(needed) = next.plan.needed_for(at)
-                {
-                    open.push((next, needed));
-                }
-            }
-        }
-        false
-    }
 }
 
 impl Plan {
     /// Whether another controller runs the CronJob. Nobody can repair or dismiss its owed times then.
-    fn is_released(&self) -> bool {
+    pub(super) fn is_released(&self) -> bool {
         let scheduling = &self.cronjob.history.get().scheduling;
         scheduling.observed.is_some() && scheduling.lapsed.is_none()
     }
@@ -219,7 +185,7 @@ impl Plan {
     /// The range of this upstream's times that are inputs of the run of `need`.
     fn inputs(&self, need: &Need) -> RangeInclusive<WallTime> {
         let history = self.cronjob.history.get();
-        let newest = self.pending_runs().ok().and_then(|pending_runs| super::newest_up_to(pending_runs, need.at));
+        let newest = self.newest_time(need.at);
         let first = match self.edit_after(newest) {
             // The schedule that applied then is gone. An owed time is the newest one if its successor came later.
             Some(edited) => {

@@ -93,6 +93,19 @@ impl CronJobSnapshot {
         Upstream { flavor: self.cronjob.flavor, plan: self.plan(as_of), jobs: self.jobs.clone().unwrap_or_default() }
     }
 
+    /// The upstream `name` of a CronJob of the API `flavor` in this namespace.
+    pub(in crate::query) fn find_upstream(
+        &self,
+        neighbours: &dyn Neighbours,
+        flavor: Flavor,
+        name: &Arc<str>,
+        as_of: AsOf,
+    ) -> Option<Upstream> {
+        let key = ObjectKey::new(self.cronjob.key.namespace.clone(), name.clone());
+        let snapshot = upstream_apis(flavor).into_iter().find_map(|flavor| neighbours.find(flavor, &key))?;
+        Some(snapshot.as_upstream(as_of))
+    }
+
     /// For each of `times` that an upstream keeps a request of this `kind` from starting now, why it does.
     pub(crate) fn backfill_obstacles(
         &self,
@@ -147,11 +160,7 @@ impl Analysis<'_> {
         if self.snapshot.after().is_empty() {
             return None;
         }
-        let find = |flavor: Flavor, name: &Arc<str>| {
-            let key = ObjectKey::new(self.cronjob.key.namespace.clone(), name.clone());
-            let snapshot = upstream_apis(flavor).into_iter().find_map(|flavor| neighbours.find(flavor, &key))?;
-            Some(snapshot.as_upstream(self.as_of()))
-        };
+        let find = |flavor, name: &Arc<str>| self.snapshot.find_upstream(neighbours, flavor, name, self.as_of());
         self.plan.upstream_obstacle(self.snapshot.cronjob.flavor, &self.plan.need(at, request), &find)
     }
 

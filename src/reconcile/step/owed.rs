@@ -20,13 +20,13 @@ use crate::model::{
     ALL_TIME, FinishedRun, HISTORY_ANNOTATION, JobResult, Loss, MAX_SERIES, Outstanding, Owed, Reason, Role, RunKey,
     SkippedRuns, UnreadableField, WallTime, minute_of, unix_minutes,
 };
-use crate::plan::{PendingRuns, Prospect, RequestKind, RunId, RunRequest};
+use crate::plan::{PendingRuns, Prospect, RequestKind, RunId, RunRequest, fingerprint};
 use crate::reconcile::call::StepError;
 use crate::reconcile::journal::Journal;
 use crate::reconcile::request::ReconcileResponse;
 
 /// How many owed times are examined for [`Owed::former_gap_s`], from the newest one back.
-const GAPS_EXAMINED: usize = 1000;
+const GAPS_EXAMINED: usize = 200;
 
 fn edit_outstanding(inputs: &Inputs<'_>, journal: &mut Journal, change: impl FnOnce(&mut Outstanding)) {
     let mut set = inputs.plan.outstanding_in(journal.history());
@@ -107,7 +107,15 @@ pub(super) fn pass_over(
     // A change freeze and an upstream skip a run only when it is about to start.
     let is_excluded = |at| runs.blocked_by(at).is_some_and(|cause| cause.reason.is_exclusion());
     times.listed.retain(|at| !owed.completed.contains(*at) && !is_excluded(*at));
-    runs.journal.edit_owed(|owed| owed.passed.add(times.listed));
+    let coordinator = cx.drafts.coordinator.as_ref().filter(|_| !times.listed.is_empty());
+    let passed_on = coordinator.map(|it| it.excluded_by_upstreams(&cx.inputs.plan, &times.listed)).unwrap_or_default();
+    runs.journal.edit_owed(|owed| {
+        owed.passed.add(times.listed.into_iter().filter(|at| !passed_on.contains(at)));
+        // The entries of these times have another reason, so the dependents have to look further up the chain.
+        if let Some(&last) = passed_on.last() {
+            owed.excluded.forget_through(last);
+        }
+    });
     if let Some(unlisted) = times.unlisted {
         let loss = Loss::missed(RunKey::scheduled(unlisted.last), cx.inputs.now);
         edit_outstanding(cx.inputs, &mut runs.journal, |set| set.add_unlisted(unlisted, loss));
@@ -132,7 +140,8 @@ pub(super) fn on_schedule_replaced(cx: &mut PhaseContext<'_, '_>, old: &PendingR
     let Some(owed) = owed_of(cx) else { return };
     let mut times = BTreeSet::from_iter(owed.times_within(ALL_TIME));
     times.extend(cx.inputs.plan.outstanding_in(cx.drafts.history()).times());
-    let gap_s = |at: &WallTime| u32::try_from((old.times_after(*at).next()? - *at).num_seconds()).ok();
+    times.extend(cx.drafts.memory.schedule.cutoff().and_then(|cutoff| cutoff.pending));
+    let gap_s = |at: &WallTime| u32::try_from(old.longest_gap_around(*at)?.num_seconds()).ok();
     if let Some(longest_s) = times.iter().rev().take(GAPS_EXAMINED).filter_map(gap_s).max() {
         cx.drafts.memory.runs.journal.edit_owed(|owed| owed.former_gap_s = owed.former_gap_s.max(longest_s));
     }
@@ -163,7 +172,7 @@ fn is_called_off(cx: &PhaseContext<'_, '_>, id: &Arc<str>, run: &FinishedRun) ->
     let backfill = RunId::Backfill(id.clone(), run.at);
     run.result == JobResult::Unknown
         && cx.inputs.request_of(&backfill).is_none()
-        && cx.drafts.memory.seen_running.contains(&backfill)
+        && cx.drafts.memory.writes.has_seen_running(&backfill)
 }
 
 /// Takes in that `run` has ended without a success, while its time was owed.
@@ -241,7 +250,8 @@ pub(super) fn review_owed(cx: &mut PhaseContext<'_, '_>) {
     }
     missed.extend(kept.passed.take_excess(MAX_SERIES));
     missed.extend(kept.started.take_excess(MAX_SERIES));
-    if let Some(through) = passed_through(cx) {
+    let through = passed_through(cx);
+    if let Some(through) = through {
         kept.completed.remove(&(WallTime::MIN_UTC..=through));
     }
 
@@ -252,11 +262,16 @@ pub(super) fn review_owed(cx: &mut PhaseContext<'_, '_>) {
         });
     }
     let has_debts = !kept.started.is_empty() || !kept.passed.is_empty();
-    if !has_debts && cx.inputs.plan.outstanding_in(journal.history()).is_empty() {
+    let kept_by_edit = cx.drafts.memory.schedule.cutoff().and_then(|cutoff| cutoff.pending);
+    if !has_debts && kept_by_edit <= through && cx.inputs.plan.outstanding_in(journal.history()).is_empty() {
         kept.former_gap_s = 0;
     }
-    let has_lost_policy = !cx.inputs.base.needs_every_time() && cx.inputs.base.policy().errors.is_empty();
-    if has_lost_policy && !has_debts {
+    // While an annotation is invalid, neither the policy nor an edit of the schedule counts.
+    let is_valid = cx.inputs.base.policy().errors.is_empty();
+    if is_valid {
+        kept.schedule = fingerprint(&cx.inputs.base);
+    }
+    if is_valid && !cx.inputs.base.needs_every_time() && !has_debts {
         journal.edit_lazily().log.owed = None;
     } else {
         journal.edit_owed(|owed| *owed = kept);

@@ -384,6 +384,7 @@ async fn a_later_command_keeps_the_request_of_an_active_backfill() {
 #[tokio::test(start_paused = true)]
 async fn a_time_with_an_unknown_result_is_outstanding_and_its_work_may_be_done() {
     let mut user = with_daily_cronjob().await;
+    user.expect(0, "backfill task --from 2026-01-02 --to 2026-01-02 --wait").await;
     let active =
         json!([{"id": "lost", "backfill": true, "through": timestamp(3), "done": true, "active": [timestamp(3)]}]);
     edit_history(&mut user, |history| history["requests"] = active).await;

@@ -1,9 +1,13 @@
 //! The annotation `after` for backfills, and between two CronJobs with `missed-runs: all`: a run waits for its inputs.
 
+use std::time::Duration;
+
+use cronjob_controller::sandbox::call::Verb;
+use cronjob_controller::sandbox::faults::{Action, Fault};
 use serde_json::json;
 
 use super::{Crowd, HOURLY};
-use crate::controller::apis::{APIS, Api};
+use crate::controller::apis::{APIS, Api, today};
 use crate::controller::policies::restart;
 
 const DAILY: &str = "0 2 * * *";
@@ -257,4 +261,62 @@ async fn a_manual_run_of_the_upstream_neither_releases_a_run_nor_makes_it_miss()
         assert_eq!((crowd.order(), crowd.outcomes("report")), ("etl etl".to_owned(), vec![]));
         crowd.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_beyond_the_limit_owes_no_time_that_the_root_of_the_chain_excludes() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("etl", HOURLY, "1m", json!({"missed-runs": "all", "exclude": "Sun 09:00..09:30"})).await;
+    for (name, upstream) in [("report", "etl"), ("mail", "report")] {
+        crowd.add(name, HOURLY, "1m", json!({"missed-runs": "all", "missed-runs-limit": "1", "after": upstream})).await;
+        crowd.edit(name, json!({"spec": {"suspend": true}})).await;
+    }
+    crowd.until("10:30:00").await;
+    for name in ["mail", "report"] {
+        crowd.edit(name, json!({"spec": {"suspend": false}})).await;
+        assert_eq!(crowd.history(name)["outstanding"]["times"], json!([[today("08:00:00"), today("08:00:00"), 1]]));
+    }
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_of_the_dependents_schedule_keeps_the_window_of_its_outstanding_time() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("etl", "*/20 * * * *", "1m", json!({"missed-runs": "all"})).await;
+    crowd.add("rollup", "40 * * * *", "1m", json!({"after": "etl", "missed-runs": "all"})).await;
+    crowd.fail_first_period().await;
+    crowd.until("08:50:00").await;
+    crowd.annotate("rollup", json!({"run.again": format!("failed {TODAY}")})).await;
+    crowd.edit("rollup", json!({"spec": {"schedule": "30 * * * *"}})).await;
+    crowd.until("09:10:00").await;
+    assert_eq!(crowd.starts_of("rollup"), [0; 0]);
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_of_a_suspended_upstream_releases_no_run_before_its_backlog_is_stored() {
+    let crowd = pair(APIS[0], "all").await;
+    crowd.until("08:30:00").await;
+    crowd.edit("etl", json!({"spec": {"suspend": true}})).await;
+    crowd.until("09:30:00").await;
+    let slow_write = Fault::new(Action::Delay(Duration::from_secs(2))).on(Verb::Patch).name("etl");
+    crowd.sandbox.faults().install(slow_write.skip(1).times(1));
+    crowd.edit("etl", json!({"spec": {"schedule": "0 8 * * *"}})).await;
+    crowd.until("09:50:00").await;
+    assert_eq!(crowd.order(), "etl report");
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_exclusion_is_still_passed_on_after_an_edit_of_the_upstreams_schedule() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("etl", HOURLY, "1m", json!({"missed-runs": "all", "exclude": "Sun 09:00..10:00"})).await;
+    crowd.add("report", "30 * * * *", "1m", json!({"after": "etl", "missed-runs": "all"})).await;
+    crowd.until("09:20:00").await;
+    crowd.edit("etl", json!({"spec": {"schedule": "10 * * * *"}})).await;
+    crowd.until("09:40:00").await;
+    crowd.annotate("report", json!({"run.again": "2026-03-01T09:30..2026-03-01T09:30"})).await;
+    crowd.until("09:50:00").await;
+    assert_eq!(crowd.outcomes("report"), ["08:30 succeeded", "09:30 UpstreamSkipped etl"]);
+    crowd.end().await;
 }
