@@ -4,6 +4,7 @@
 //! its distance from the end of the one before it, or from 1970, then its length, and then its number of times.
 
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
+use chrono::Datelike;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -51,7 +52,11 @@ impl CompactSeries {
         }
         let (unit_s, numbers) = numbers.split_first()?;
         let (triples, []) = numbers.as_chunks() else { return None };
-        let time = |units: i64| WallTime::from_timestamp(units.checked_mul(*unit_s)?, 0);
+        let time = |units: i64| {
+            let time = WallTime::from_timestamp(units.checked_mul(*unit_s)?, 0)?;
+            // The other fields, to which these times can move, are RFC 3339.
+            (0..=9999).contains(&time.year()).then_some(time)
+        };
         let (mut series, mut end) = (Vec::new(), 0_i64);
         for &[distance, length, count] in triples {
             let first = end.checked_add(distance)?;

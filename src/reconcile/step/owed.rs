@@ -272,7 +272,7 @@ pub(super) fn review_owed(cx: &mut PhaseContext<'_, '_>) {
         kept.schedule = fingerprint(&cx.inputs.base);
     }
     if is_valid && !cx.inputs.base.needs_every_time() && !has_debts {
-        journal.edit_lazily().log.owed = None;
+        journal.edit_and_flush().log.owed = None;
     } else {
         journal.edit_owed(|owed| *owed = kept);
     }

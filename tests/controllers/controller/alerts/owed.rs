@@ -355,3 +355,19 @@ async fn a_dependent_that_catches_up_behind_its_upstream_is_never_overdue() {
         scene.end().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn chat_is_told_of_a_time_that_a_backfill_passes_over() {
+    let scene =
+        Scene::without_jobs(Mode::Adopted, BATCH, annotated(daily(json!({"suspend": true})), "after", "etl")).await;
+    let mut etl = annotated(daily(json!({"suspend": true})), "run.days", "2026-02-03..2026-02-04");
+    etl["metadata"]["name"] = "etl".into();
+    scene.world.create(&etl).await;
+    scene.until("08:05:00").await;
+    scene.backfill("days", "2026-02-03..2026-02-04", Jobs::Kept, |time| time == BAD_DAY).await;
+    scene.until("08:10:00").await;
+
+    assert_eq!((scene.outstanding().await, scene.chat()), (vec![BAD_DAY.to_owned()], vec!["missed a run".to_owned()]));
+    assert!(scene.last_post().contains(&format!("explain c -n default --at {BAD_DAY}")), "{}", scene.last_post());
+    scene.end().await;
+}
