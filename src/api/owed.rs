@@ -27,6 +27,8 @@ pub(super) struct WireOwed {
     excluded_after: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     former_gap: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pause: Option<(Time, Time)>,
     schedule: u32,
 }
 
@@ -42,6 +44,7 @@ impl WireOwed {
             excluded: CompactSeries(excluded.collect()),
             excluded_after: owed.excluded.unknown_through.map(Time),
             former_gap: Some(owed.former_gap_s).filter(|gap_s| *gap_s > 0),
+            pause: owed.pause.map(|(since, until)| (Time(since), Time(until))),
             schedule: owed.schedule,
         }
     }
@@ -60,6 +63,7 @@ impl WireOwed {
             succeeded_through: self.succeeded.map(|time| time.0),
             excluded: ExcludedTimes { ranges, unknown_through: self.excluded_after.map(|time| time.0) },
             former_gap_s: self.former_gap.unwrap_or(0),
+            pause: self.pause.map(|(since, until)| (since.0, until.0)),
             schedule: self.schedule,
         })
     }

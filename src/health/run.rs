@@ -80,8 +80,8 @@ pub(crate) struct Run {
     /// Why the run failed. For a running one, what keeps it from making progress, or why its last attempt failed.
     #[serde(skip_serializing_if = "Option::is_none", serialize_with = "serialize_cause")]
     pub(crate) cause: Option<Diagnosis>,
-    /// How many of its scheduled times are outstanding now. It is 0 if the run failed or was missed, and its time was
-    /// wanted and is not outstanding any more.
+    /// How many of its scheduled times are outstanding now. It is 0 if the run failed or was missed, and its time needs
+    /// a run of its own but is not owed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) outstanding: Option<u32>,
     pub(crate) source: RunSource,

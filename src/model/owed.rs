@@ -7,7 +7,7 @@
 
 use std::ops::RangeInclusive;
 
-use chrono::TimeDelta;
+use chrono::{SubsecRound, TimeDelta};
 
 use super::{TimeSet, WallTime, unix_minutes};
 
@@ -29,6 +29,8 @@ pub(crate) struct Owed {
     pub(crate) excluded: ExcludedTimes,
     /// The longest distance from an owed time to its neighbours in a schedule that an edit has replaced.
     pub(crate) former_gap_s: u32,
+    /// When the controller first saw the annotation `pause-until`, and its value. The times that were due before are owed.
+    pub(crate) pause: Option<(WallTime, WallTime)>,
     /// The fingerprint of the schedule that all this is up to date with.
     pub(crate) schedule: u32,
 }
@@ -59,6 +61,19 @@ impl Owed {
         self.times_within(minute_of(at)).next()
     }
 
+    /// Takes in the present value of `pause-until`. A pause that is made longer or shorter keeps its start.
+    pub(crate) fn on_pause(&mut self, until: Option<WallTime>, now: WallTime) {
+        self.pause = match (self.pause, until) {
+            (_, None) => None,
+            (Some((since, known)), Some(until)) if known == until || now < known => Some((since, until)),
+            (_, Some(until)) => Some((now.trunc_subsecs(0), until)),
+        };
+    }
+
+    pub(crate) fn paused_since(&self) -> Option<WallTime> {
+        self.pause.map(|(since, _)| since)
+    }
+
     pub(crate) fn on_started(&mut self, at: WallTime) {
         self.remove(&minute_of(at));
         self.started.add([at]);
@@ -85,6 +100,9 @@ impl Owed {
         self.started_through = known_through.max(local.started_through);
         self.succeeded_through = self.succeeded_through.max(local.succeeded_through);
         self.former_gap_s = self.former_gap_s.max(local.former_gap_s);
+        if local.paused_since() > self.paused_since() {
+            self.pause = local.pause;
+        }
         if local.excluded.newest() > self.excluded.newest() {
             self.excluded.clone_from(&local.excluded);
         }

@@ -135,7 +135,7 @@ fn the_stored_form_is_read_and_written_without_loss() {
         r#""2026-03-01T00:00:00Z",1],"lastLoss":{"run":{"at":"2026-03-01T00:00:00Z"},"time":"2026-03-01T00:00:00Z"}},"#,
         r#""owed":{"started":"PKDzig4CAw","through":"2026-03-01T00:02:00Z","passed":"PKDzig4AAQ","completed":"PKDzig4AAQ","#,
         r#""succeeded":"2026-03-01T00:00:00Z","excluded":"PKDzig4FAA","excludedAfter":"2026-02-01T00:00:00Z","#,
-        r#""formerGap":3600,"schedule":7},"runs":[]}"#,
+        r#""formerGap":3600,"pause":["2026-03-01T00:00:00Z","2026-03-02T00:00:00Z"],"schedule":7},"runs":[]}"#,
     );
     for (text, count) in [(with_times, 15), (with_owed, 1), (empty, 0), (dismissed, 0)] {
         let history = decode_history(text, &"u".into());

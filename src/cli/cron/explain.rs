@@ -96,9 +96,9 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     Ok(terminal::table(fields.0)?)
 }
 
-/// What to add to the outcome of `run` if its time has succeeded since or was dismissed.
+/// What to add to the outcome of `run` if its time is not owed.
 fn settled_note(run: &Run) -> &'static str {
-    if run.outstanding == Some(0) { "; not outstanding any more" } else { "" }
+    if run.outstanding == Some(0) { "; its time is not outstanding" } else { "" }
 }
 
 /// The rows of the output, each with a label and a value.

@@ -19,9 +19,10 @@ impl Plan {
             completed: successes.iter().copied().filter(|at| Some(*at) > last_run).collect(),
             succeeded_through: successes.iter().copied().max().max(history.log.dropped_success),
             schedule: fingerprint(&self.cronjob),
+            pause: self.pause_until().map(|until| (self.cronjob.creation_time.unwrap_or_default(), until)),
             ..Owed::default()
         };
-        owed.excluded.unknown_through = history.log.trimmed_through;
+        owed.excluded.unknown_through = history.log.trimmed_through.max(self.cronjob.creation_time);
         for runs in history.skipped().filter(|runs| runs.cause.reason.is_exclusion()) {
             owed.excluded.add(runs.first, runs.last, None);
         }

@@ -1,9 +1,12 @@
 //! Lists the pending times that the schedule passes over without a run, as after an outage or a suspension.
 
+use std::sync::Arc;
+
 use chrono::TimeDelta;
 
 use super::{Budget, PendingRuns};
 use crate::model::{MAX_LISTED, Remainder, WallTime, minute_of};
+use crate::plan::RunPolicy;
 
 /// The search goes back in periods of this length, so that its cost does not depend on the length of the outage.
 const PERIOD: TimeDelta = TimeDelta::days(1);
@@ -18,8 +21,25 @@ pub(crate) struct PassedTimes {
 }
 
 impl PendingRuns {
-    /// The pending times after `since` and up to `until`.
-    pub(crate) fn passed_times(&self, since: Option<WallTime>, until: WallTime) -> PassedTimes {
+    /// The pending times after `since` and up to `until`. `pause-until` excludes only those after `paused_since`, because
+    /// a user who pauses a CronJob has not given up the times that were due before.
+    pub(crate) fn passed_times(
+        &self,
+        since: Option<WallTime>,
+        until: WallTime,
+        paused_since: Option<WallTime>,
+    ) -> PassedTimes {
+        let Some((policy, paused_since)) = self.policy.as_deref().zip(paused_since) else {
+            return self.allowed_times(since, until);
+        };
+        let policy = Some(Arc::new(RunPolicy { pause_until: None, ..policy.clone() }));
+        let mut before = Self { policy, ..self.clone() }.allowed_times(since, until.min(paused_since));
+        let after = self.allowed_times(since.max(Some(paused_since)), until);
+        before.listed.extend(after.listed);
+        PassedTimes { listed: before.listed, unlisted: Remainder::joined(before.unlisted, after.unlisted) }
+    }
+
+    fn allowed_times(&self, since: Option<WallTime>, until: WallTime) -> PassedTimes {
         let (start, mut end) = (self.since(since), until.min(self.horizon));
         let kept = self.kept_after(since).filter(|at| *at <= end && self.exclusion(*at).is_none());
         let (mut listed, mut budget) = (Vec::from_iter(kept), Budget::full());

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{FindUpstream, MAX_VISITED, Upstream};
-use crate::model::{Flavor, WallTime};
+use crate::model::{Flavor, Reason, WallTime};
 use crate::plan::{Exclusions, Plan};
 
 impl Plan {
@@ -59,7 +59,8 @@ impl Upstream {
         if !is_backfill {
             let Some(owed) = self.plan.owed_in(self.plan.cronjob().history.get()) else { return Some(false) };
             if pending_runs.first_unrecorded().is_some_and(|first| first <= at) {
-                return pending_runs.exclusion(at).map(|_| true);
+                // A pause leaves the times owed that were due before it, so its record has to be awaited.
+                return pending_runs.exclusion(at).filter(|reason| *reason != Reason::Paused).map(|_| true);
             }
             // The record comes first, because the policies may have changed since. But it has the times of the schedule
             // that applied then, so after an edit `at` may lie just beside a range.

@@ -10,15 +10,22 @@ use std::sync::Arc;
 impl Advisor<'_> {
     /// For an `explained` run that has failed or was missed, and whose time was wanted.
     pub(super) fn for_settled_time(&self, explained: &Run) -> Option<Advice> {
+        if self.analysis.is_still_owed(explained.last_time()) {
+            return Some(advise(
+                "Start no other run for its scheduled time yet. It is owed, and becomes outstanding unless a run for it \
+                 succeeds.",
+            ));
+        }
         if self.analysis.outstanding_of(explained) != Some(0) {
             return None;
         }
-        let prospects = self.analysis.plan.prospects(self.analysis.history());
-        Some(advise(if prospects.is_backfilled(explained.last_time()) {
-            "Start no other run for its scheduled time. A backfill is running it, or has yet to start it."
-        } else {
-            "Its scheduled time is not outstanding any more, so it needs no further run."
-        }))
+        let otherwise = match explained.request {
+            Some(_) => "its backfill was called off",
+            None => "it is from before the controller kept track of this CronJob's times",
+        };
+        Some(advise(format!(
+            "Its scheduled time is not outstanding: it has succeeded since, or it was dismissed, or {otherwise}."
+        )))
     }
 
     /// How the outstanding times get their runs. What their upstreams lack comes first.

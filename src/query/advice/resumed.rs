@@ -43,7 +43,7 @@ impl CronJobSnapshot {
         let (history, pending_runs) = (plan.cronjob().history.get(), plan.pending_runs_unless_held()?);
         let first_to_start = pending_runs.oldest_to_catch_up(&mut Budget::full());
         let until = first_to_start.map_or(as_of.now, |at| *minute_of(at).start() - TimeDelta::seconds(1));
-        let mut times = pending_runs.passed_times(None, until);
+        let mut times = pending_runs.passed_times(None, until, None);
         let (owed, prospects) = (plan.owed_in(history)?, plan.prospects(history));
         times.listed.retain(|at| !owed.completed.contains(*at) && !prospects.is_backfilled(*at));
         if let Some(neighbours) = self.neighbours.as_deref() {

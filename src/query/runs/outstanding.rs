@@ -98,7 +98,16 @@ impl Analysis<'_> {
         let unlisted = self.outstanding.remainder().filter(|remainder| remainder.overlaps(&times));
         let unlisted = unlisted.map_or(0, |remainder| remainder.count.min(run.count));
         let count = unlisted + self.outstanding.times_within(times).count() as u32;
-        (count > 0 || run.is_problem() && self.is_time_wanted(run)).then_some(count)
+        let is_settled = || run.is_problem() && self.is_time_wanted(run) && !self.is_still_owed(run.last_time());
+        (count > 0 || is_settled()).then_some(count)
+    }
+
+    /// Whether the time `at` is owed without being outstanding: it has another run, or the controller has yet to record
+    /// the end of its Job.
+    pub(in crate::query) fn is_still_owed(&self, at: WallTime) -> bool {
+        let is_stored = self.history().log.owed.as_ref().is_some_and(|owed| owed.time_in_minute_of(at).is_some());
+        let mut backfills = self.history().scheduling.requests.iter().flat_map(|progress| progress.owed_times());
+        !self.outstanding.may_contain(at) && (is_stored || backfills.any(|time| time == at))
     }
 
     /// `run`, which need not be a recorded one, with its value of [`Run::outstanding`].

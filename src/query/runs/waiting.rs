@@ -208,11 +208,12 @@ impl Analysis<'_> {
         let Some(first) = run.waits_for.first().cloned() else { return run };
         let is_current = run.outcome == RunOutcome::Waiting;
         let mut chain = vec![first];
-        let Some((mut root, _)) = self.follow_chain(neighbours, &mut chain, run.last_time(), is_current) else {
+        let waiting = if is_current { self.first_in_line(run.last_time()) } else { run.last_time() };
+        let Some((mut root, _)) = self.follow_chain(neighbours, &mut chain, waiting, is_current) else {
             return run;
         };
         if is_current && root.problem.is_none() {
-            let (limit, overdue) = root.limit(run.last_time());
+            let (limit, overdue) = root.limit(waiting);
             if limit <= self.now {
                 root = overdue;
             } else {
@@ -230,6 +231,26 @@ impl Analysis<'_> {
             waits_for: chain,
             ..run
         }
+    }
+
+    /// The pending run that has to start before that of `at` can. Under `missed-runs: all`, that is the oldest one.
+    fn first_in_line(&self, at: WallTime) -> WallTime {
+        earlier_of(at, self.candidate.filter(|_| self.needs_every_time()))
+    }
+
+    /// Describes this CronJob as the end of a chain, if one of its backfills has yet to run or finish the time `at`.
+    fn backfill_as_root(&self, at: WallTime) -> Option<Root> {
+        let history = self.history();
+        let active = history.scheduling.requests.iter().find(|progress| progress.owed_times().any(|time| time == at));
+        let open = || self.plan.prospects(history).request_for(at, RequestKind::Run);
+        let id = active.map(|progress| progress.id.clone()).or_else(open)?;
+        let text = format!("has yet to run {} for its backfill run.{id}", text::time(at, self.zone));
+        Some(match self.assess().stuck {
+            Some(HealthReason { health, message, cause, .. }) => {
+                Root::problem(format!("{text}: {message}"), cause.unwrap_or_else(|| health.to_string()))
+            }
+            None => Root::harmless(text),
+        })
     }
 
     /// The scheduled time of the last CronJob in the chain of `run` that this CronJob's time `waiting` needs.
@@ -260,6 +281,12 @@ impl Analysis<'_> {
             }
             let supplier = snapshot.as_upstream(self.as_of());
             at = supplier.awaited_time(&need).unwrap_or(at);
+            if is_current
+                && supplier.counts_periods(&need)
+                && let Some(root) = upstream.backfill_as_root(at)
+            {
+                return Some((root, at));
+            }
             let unrecorded = upstream.newest_unrecorded();
             let may_stand_in = is_current && !supplier.counts_periods(&need);
             let needed = if may_stand_in { upstream.run_since(at, unrecorded.as_ref()) } else { upstream.run_at(at) };
@@ -273,7 +300,7 @@ impl Analysis<'_> {
                 if may_stand_in {
                     at = at.max(run.last_time());
                 }
-                need = upstream.plan.need(at, None);
+                need = upstream.plan.need(if is_current { upstream.first_in_line(at) } else { at }, None);
                 chain.push(next.cronjob.key.name.clone());
                 snapshot = next;
                 continue;

@@ -18,7 +18,7 @@ use super::outcomes::{end_run, observe_gone, scheduled_time};
 use super::phase::PhaseContext;
 use crate::model::{
     ALL_TIME, FinishedRun, HISTORY_ANNOTATION, JobResult, Loss, MAX_SERIES, Outstanding, Owed, Reason, Role, RunKey,
-    SkippedRuns, UnreadableField, WallTime, minute_of, unix_minutes,
+    SkippedRuns, UnreadableField, WallTime, later_of, minute_of, unix_minutes,
 };
 use crate::plan::{PendingRuns, Prospect, RequestKind, RunId, RunRequest, fingerprint};
 use crate::reconcile::call::StepError;
@@ -55,6 +55,9 @@ pub(super) fn begin_to_track(cx: &mut PhaseContext<'_, '_>) {
         if owed.is_some() {
             journal.edit_lazily().log.owed = owed;
         }
+    }
+    if cx.inputs.plan.pending_runs().is_ok() && cx.inputs.base.policy().errors.is_empty() {
+        journal.edit_owed(|owed| owed.on_pause(cx.inputs.plan.pause_until(), cx.inputs.now));
     }
 }
 
@@ -103,7 +106,7 @@ pub(super) fn pass_over(
 ) {
     let Some(owed) = owed_of(cx).filter(|_| wants_every_time(cx)) else { return };
     let runs = &mut cx.drafts.memory.runs;
-    let mut times = pending_runs.passed_times(since, until);
+    let mut times = pending_runs.passed_times(since, until, owed.paused_since());
     // A change freeze and an upstream skip a run only when it is about to start.
     let is_excluded = |at| runs.blocked_by(at).is_some_and(|cause| cause.reason.is_exclusion());
     times.listed.retain(|at| !owed.completed.contains(*at) && !is_excluded(*at));
@@ -130,7 +133,11 @@ pub(super) fn on_skipped(cx: &mut PhaseContext<'_, '_>, runs: &SkippedRuns, prev
             // Such a range can have both excluded and owed times.
             owed.excluded.forget_through(runs.last);
         } else if runs.cause.reason.is_exclusion() {
-            owed.excluded.add(runs.first, runs.last, previous);
+            let last_owed = owed.paused_since().filter(|_| runs.cause.reason == Reason::Paused);
+            let first = later_of(runs.first, last_owed.map(|at| at + TimeDelta::seconds(1)));
+            if first <= runs.last {
+                owed.excluded.add(first, runs.last, previous.filter(|_| first == runs.first));
+            }
         }
     });
 }

@@ -335,7 +335,7 @@ async fn a_failure_whose_time_has_succeeded_since_is_shown_as_settled() {
     let row = table.lines().find(|line| line.contains("2026-01-20")).unwrap();
     assert!(table.contains("OUTSTANDING") && row.contains(" no "), "{table}");
     let explained = user.expect(0, "explain task --at 2026-01-20").await;
-    assert_shows(&explained, &["; not outstanding any more", "needs no further run"]);
+    assert_shows(&explained, &["; its time is not outstanding", "it has succeeded since"]);
     assert!(!explained.contains("--from"), "{explained}");
     user.cluster.end().await;
 }
@@ -393,5 +393,19 @@ async fn a_time_with_an_unknown_result_is_outstanding_and_its_work_may_be_done()
         "The Job for Sat 2026-01-03 02:00 UTC was deleted before its result was seen, so it may have done its work";
     assert_shows(&user.expect(0, "explain task").await, &[doubt]);
     assert_eq!(user.advised_changes("task").await, [""; 0]);
+    user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_that_the_controller_has_yet_to_record_is_not_shown_as_settled() {
+    let mut user = with_daily_cronjob().await;
+    user.cluster.set_bad_times("task", &days([3])).await;
+    user.expect(0, "backfill task --from 2026-01-03 --to 2026-01-03").await;
+    user.cluster.pass(2).await;
+    user.cluster.stop_scheduling().await;
+    user.cluster.pass_until_idle().await;
+    let run = user.json("explain task --at 2026-01-03").await["run"].take();
+    assert_eq!((&run["outcome"], run.get("outstanding")), (&json!("Failed"), None));
+    user.cluster.start_scheduling();
     user.cluster.end().await;
 }

@@ -6,6 +6,7 @@ use cronjob_controller::sandbox::call::Subresource;
 use super::backfills::{BAD_DAY, Jobs, daily, day};
 use super::outstanding::every_time;
 use super::*;
+use crate::controller::world::run_of;
 
 const HOURLY: &str = "0 * * * *";
 
@@ -370,4 +371,61 @@ async fn chat_is_told_of_a_time_that_a_backfill_passes_over() {
     assert_eq!((scene.outstanding().await, scene.chat()), (vec![BAD_DAY.to_owned()], vec!["missed a run".to_owned()]));
     assert!(scene.last_post().contains(&format!("explain c -n default --at {BAD_DAY}")), "{}", scene.last_post());
     scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_skips_its_own_times_and_leaves_the_backlog_from_before_it_outstanding() {
+    for stays_suspended in [false, true] {
+        let mut scene = Scene::without_jobs(Mode::Adopted, BATCH, every_time("0-6 8 * * *", json!({}))).await;
+        scene.suspend("07:59:40", true).await;
+        scene.until("08:02:30").await;
+        let annotations = json!({"cronjob-controller.dev/pause-until": today("08:10:00")});
+        let pause = json!({"metadata": {"annotations": annotations}, "spec": {"suspend": stays_suspended}});
+        scene.api.patch(&scene.world, pause).await;
+        scene.world.kill().await;
+        scene.until("08:05:30").await;
+        scene.restart(config(&TYPES)).await;
+        scene.suspend("08:12:00", false).await;
+        assert_eq!((scene.outstanding().await, scene.world.created("batch")), (minutes(0..3), 0));
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_was_deleted_during_an_outage_may_have_done_its_work() {
+    let mut scene = Scene::without_jobs(Mode::Adopted, BATCH, every_time(DAILY, json!({}))).await;
+    scene.until("08:00:30").await;
+    scene.world.kill().await;
+    scene.delete_job(&scene.unfinished_jobs().await[0].0).await;
+    scene.restart(config(&TYPES)).await;
+    scene.expect("08:05:00", "Incomplete").await;
+    let run = scene.api.history(&scene.world)["runs"][0].take();
+    assert_eq!((&run["result"], run.get("deleted")), (&json!("unknown"), None));
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dependent_names_what_its_oldest_run_waits_for() {
+    for (backfills, awaited) in [(false, "is still running"), (true, "for its backfill run.days")] {
+        let report = annotated(every_time("1-59/2 * * * *", json!({})), "after", "etl");
+        let scene = Scene::without_jobs(Mode::Adopted, BATCH, report).await;
+        let mut etl = every_time(MINUTELY, json!({}));
+        etl["metadata"]["name"] = "etl".into();
+        scene.world.create(&etl).await;
+        scene.until("08:00:30").await;
+        if backfills {
+            scene.end_jobs(Jobs::Kept, |_| false).await;
+            let request = json!({"cronjob-controller.dev/run.days": "2026-03-01T07:00..2026-03-01T08:00"});
+            scene.world.patch(BATCH.cronjobs(), "default", "etl", &json!({"metadata": {"annotations": request}})).await;
+        }
+        for minute in 1..4 {
+            scene.until(&format!("08:0{minute}:10")).await;
+            scene.world.finish("default", &run_of("etl", &minutes([minute])[0]), "Complete").await;
+        }
+        scene.until("08:03:30").await;
+        let listed = scene.listed().await;
+        assert!(listed["health"] == "Waiting" && listed["message"].as_str().unwrap().contains(awaited), "{listed}");
+        assert_eq!(scene.chat(), NOTHING);
+        scene.end().await;
+    }
 }
