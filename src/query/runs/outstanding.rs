@@ -76,7 +76,9 @@ impl Analysis<'_> {
         let at = self.reported_outstanding()?.times_within(from..=to).last()?;
         Some(Run {
             reason: Some(Run::OUTSTANDING.to_owned()),
-            message: Some("Its run failed or was missed; the run history no longer stores why".to_owned()),
+            message: Some(
+                "Its run failed, was missed or lacked an input; the run history does not store which".to_owned(),
+            ),
             outstanding: Some(1),
             ..Run::new(at, RunOutcome::Unknown, RunSource::History)
         })
@@ -98,7 +100,9 @@ impl Analysis<'_> {
         let unlisted = self.outstanding.remainder().filter(|remainder| remainder.overlaps(&times));
         let unlisted = unlisted.map_or(0, |remainder| remainder.count.min(run.count));
         let count = unlisted + self.outstanding.times_within(times).count() as u32;
-        let is_settled = || run.is_problem() && self.is_time_wanted(run) && !self.is_still_owed(run.last_time());
+        // Without a stored set, as under `--run-history=false`, nothing shows that a time is not in it.
+        let is_tracked = self.history().log.outstanding.is_some() && self.is_time_wanted(run);
+        let is_settled = || is_tracked && run.is_problem() && !self.is_still_owed(run.last_time());
         (count > 0 || is_settled()).then_some(count)
     }
 

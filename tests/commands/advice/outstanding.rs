@@ -404,8 +404,13 @@ async fn a_failure_that_the_controller_has_yet_to_record_is_not_shown_as_settled
     user.cluster.pass(2).await;
     user.cluster.stop_scheduling().await;
     user.cluster.pass_until_idle().await;
-    let run = user.json("explain task --at 2026-01-03").await["run"].take();
-    assert_eq!((&run["outcome"], run.get("outstanding")), (&json!("Failed"), None));
+    for has_history in [true, false] {
+        if !has_history {
+            user.cluster.patch(json!({"metadata": {"annotations": {HISTORY: null}}})).await;
+        }
+        let run = user.json("explain task --at 2026-01-03").await["run"].take();
+        assert_eq!((&run["outcome"], run.get("outstanding")), (&json!("Failed"), None), "{has_history}");
+    }
     user.cluster.start_scheduling();
     user.cluster.end().await;
 }

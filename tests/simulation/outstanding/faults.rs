@@ -28,6 +28,8 @@ pub(super) struct Faults {
     failovers: Vec<Ms>,
     /// When the API server rejected the history.
     rejections: Vec<Ms>,
+    /// When the label for adoption was missing, so that no policy applied.
+    lapses: Vec<Span>,
 }
 
 impl Faults {
@@ -73,6 +75,7 @@ impl Faults {
                     if is_unlabelled(&changed.object.value()) {
                         unlabelled_since.get_or_insert(*at);
                     } else if let Some(since) = unlabelled_since.take() {
+                        faults.lapses.push(since..=*at);
                         faults.add(since..=*at);
                     }
                 }
@@ -101,6 +104,11 @@ impl Faults {
 
     pub(super) fn is_near(&self, at: Ms) -> bool {
         self.near(at).is_some()
+    }
+
+    /// Whether the label for adoption was missing at some time in `span`.
+    pub(super) fn has_lapse_in(&self, span: &Span) -> bool {
+        self.lapses.iter().any(|lapse| lapse.start() <= span.end() && span.start() <= lapse.end())
     }
 
     /// A leader that acts at `at` knows of all that has happened before the returned time.

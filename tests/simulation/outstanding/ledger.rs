@@ -328,6 +328,11 @@ impl Ledger {
         self.eras.iter().any(|era| era.timetable.get(&time).is_some_and(|slot| *slot != Slot::Excluded))
     }
 
+    /// Whether a version has had `time` in its schedule, and has excluded it.
+    pub(super) fn is_excluded(&self, time: Wall) -> bool {
+        self.eras.iter().any(|era| era.timetable.get(&time) == Some(&Slot::Excluded))
+    }
+
     /// Whether a backfill that has `time` in its range asks for it.
     pub(super) fn asks_for(&self, backfill: &Request, time: Wall) -> Wanted {
         let eras = self.eras.iter().filter(|era| era.outdated >= backfill.made);

@@ -120,6 +120,15 @@ fn each_lost_time_is_outstanding_until_it_has_run_or_is_dismissed() {
 
 #[test]
 #[ignore = "slow"]
+fn regression_seeds_pass() {
+    seeds::check_regressions::<Periods>(&[
+        (4, 24), // A run of a former schedule had too short a window, and started before an input.
+        (7, 2),  // An upstream's exclusion from before its creation was not passed on.
+    ]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_few_days_reach_each_case_of_the_oracle() {
     let reached = seeds::cases_of::<Periods>(0..3, 24);
     let runs = ["missed", "failed run", "stopped run", "deleted run"];

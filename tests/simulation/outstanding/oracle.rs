@@ -183,6 +183,9 @@ impl Oracle {
         let mut passed_over = Vec::new();
         for (&time, period) in periods.range(*backfill.range.start()..=through) {
             let mut wanted = watched.ledger.asks_for(backfill, time);
+            if self.may_ignore_exclusion(watched, time) {
+                wanted = wanted.max(Wanted::Maybe);
+            }
             if !has_started && may_be_in_future {
                 wanted = wanted.min(Wanted::Maybe);
             }
@@ -230,6 +233,7 @@ impl Oracle {
         if changed.change == Change::Added {
             watched.ledger.periods.entry(job.time).or_default();
             watched.check_start(&job, &mut self.found);
+            self.check_due(&job);
             self.check_inputs(&job);
             return self.all.get_mut(&job.owner).unwrap().ledger.on_start(now, &job);
         }
@@ -242,6 +246,32 @@ impl Oracle {
             None => Some(End::Deleted),
         };
         watched.ledger.on_job(now, &job, end, is_deleted);
+    }
+
+    /// No Job is for an excluded time, unless a backfill has ignored the exclusion.
+    fn check_due(&mut self, job: &JobVersion) {
+        let watched = &self.all[&job.owner];
+        let ledger = &watched.ledger;
+        let is_excused = match job.request.as_ref().map(|id| ledger.requests[id].kind) {
+            Some(Kind::Backfill) => self.may_ignore_exclusion(watched, job.time),
+            Some(Kind::Repetition) => !ledger.periods[&job.time].runs.is_empty(),
+            _ => false,
+        };
+        if !ledger.may_run(job.time) && !is_excused {
+            let what = format!("is excluded or not scheduled, but has the Job {}", job.name);
+            self.found.blame(Invariant::OnlyDueRuns, watched, job.time, &what);
+        }
+    }
+
+    /// Whether a backfill can take `time` for wanted although an upstream excludes it. That upstream lacks its label, so
+    /// its policies do not apply, or the input has had a run for that reason.
+    fn may_ignore_exclusion(&self, watched: &Watched, time: Wall) -> bool {
+        let (now, Some(upstream)) = (self.found.now, watched.upstream(&self.all)) else { return false };
+        let mut chain =
+            std::iter::successors(Some(upstream), |ledger| Some(&self.all[ledger.version.after.as_ref()?].ledger));
+        let has_lapse = chain.any(|ledger| ledger.faults.has_lapse_in(&(ledger.faults.known_at(now)..=now)));
+        let has_input = upstream.newest_times(time).any(|input| !upstream.periods[&input].runs.is_empty());
+        watched.ledger.is_excluded(time) && (has_lapse || has_input)
     }
 
     /// A dependent starts only when the upstream owes no time in its window, nor its newest time before.
@@ -343,12 +373,12 @@ impl Watched {
     }
 
     fn check_start(&self, job: &JobVersion, found: &mut Findings) {
-        let (ledger, period) = (&self.ledger, &self.ledger.periods[&job.time]);
+        let (now, ledger, period) = (found.now, &self.ledger, &self.ledger.periods[&job.time]);
+        let request = job.request.as_ref().map(|id| &ledger.requests[id]);
         let mut blame = |invariant, what: &str| found.blame(invariant, self, job.time, &format!("{what} {}", job.name));
-        if !ledger.may_run(job.time) {
-            blame(Invariant::OnlyDueRuns, "is excluded or not scheduled, but has the Job");
-        }
-        let is_wanted = job.request.is_some() || ledger.wants_all() == Wanted::Yes;
+        // The leader decides on the finalizer from its cache, which a fault can keep from having the request.
+        let is_cached = |request: &Request| !ledger.faults.is_near(now) || request.made < ledger.faults.known_at(now);
+        let is_wanted = request.is_some_and(is_cached) || ledger.wants_all() == Wanted::Yes;
         if is_wanted && !job.has_finalizer {
             blame(Invariant::ResultKept, "is wanted, but there is no finalizer on");
         }
@@ -357,7 +387,6 @@ impl Watched {
         if period.runs.iter().any(|run| run.request == job.request && !is_excused(run)) {
             blame(Invariant::AtMostOneJob, "is started again by");
         }
-        let request = job.request.as_ref().map(|id| &ledger.requests[id]);
         let Some(repetition) = request.filter(|request| request.kind == Kind::Repetition) else { return };
         let is_active = period.runs.iter().any(|run| run.end.is_none());
         if is_active || !period.may_be_lost(|run| !run.may_be_hidden) || !repetition.range.contains(&job.time) {
