@@ -107,6 +107,8 @@ pub(super) struct Period {
     /// When it last entered the outstanding times, unless it has been dismissed since.
     pub(super) entered: Option<Ms>,
     pub(super) is_listed: bool,
+    /// Whether it is excluded, but became outstanding while a missing label had switched off the policies.
+    pub(super) lost_exclusion: bool,
     /// When it was last dismissed.
     pub(super) dismissed: Option<Ms>,
 }
@@ -115,7 +117,8 @@ impl Period {
     /// Whether the schedule wants it and has not started it.
     pub(super) fn unstarted(&self) -> Wanted {
         let is_started = self.runs.iter().any(|run| run.request.is_none());
-        if is_started { Wanted::No } else { self.wanted.min(self.at_most.unwrap_or(Wanted::Yes)) }
+        let wanted = if self.lost_exclusion { Wanted::Maybe } else { self.wanted };
+        if is_started { Wanted::No } else { wanted.min(self.at_most.unwrap_or(Wanted::Yes)) }
     }
 
     pub(super) fn has_success_since(&self, since: Ms) -> bool {

@@ -129,12 +129,15 @@ impl Oracle {
             self.on_progress(name, progress, &listed);
         }
 
+        let has_lapse = self.has_lapse_in_chain(&self.all[name].ledger);
         let watched = self.all.get_mut(name).unwrap();
         for time in watched.report.listed().difference(&listed) {
             watched.ledger.periods.get_mut(time).unwrap().is_listed = false;
         }
         for time in listed {
+            let is_excluded = watched.ledger.is_excluded(time);
             let period = watched.ledger.periods.entry(time).or_default();
+            period.lost_exclusion |= is_excluded && has_lapse && !period.is_listed;
             if !period.is_listed || period.entered.is_none() {
                 (period.is_listed, period.entered) = (true, Some(now));
             }
@@ -251,10 +254,14 @@ impl Oracle {
     /// No Job is for an excluded time, unless a backfill has ignored the exclusion.
     fn check_due(&mut self, job: &JobVersion) {
         let watched = &self.all[&job.owner];
-        let ledger = &watched.ledger;
+        let (ledger, period) = (&watched.ledger, &watched.ledger.periods[&job.time]);
         let is_excused = match job.request.as_ref().map(|id| ledger.requests[id].kind) {
             Some(Kind::Backfill) => self.may_ignore_exclusion(watched, job.time),
-            Some(Kind::Repetition) => !ledger.periods[&job.time].runs.is_empty(),
+            Some(Kind::Repetition) => period.lost_exclusion || !period.runs.is_empty(),
+            // Without `missed-runs: all`, another success of the upstream can stand in for its excluded time.
+            _ if ledger.wants_all() == Wanted::No && ledger.is_excluded(job.time) => watched
+                .upstream(&self.all)
+                .is_some_and(|upstream| upstream.has_success_from(upstream.needed_for(job.time))),
             _ => false,
         };
         if !ledger.may_run(job.time) && !is_excused {
@@ -266,12 +273,19 @@ impl Oracle {
     /// Whether a backfill can take `time` for wanted although an upstream excludes it. That upstream lacks its label, so
     /// its policies do not apply, or the input has had a run for that reason.
     fn may_ignore_exclusion(&self, watched: &Watched, time: Wall) -> bool {
-        let (now, Some(upstream)) = (self.found.now, watched.upstream(&self.all)) else { return false };
+        let Some(upstream) = watched.upstream(&self.all) else { return false };
+        let is_in_play =
+            |input: Wall| upstream.periods[&input].lost_exclusion || !upstream.periods[&input].runs.is_empty();
+        watched.ledger.is_excluded(time)
+            && (self.has_lapse_in_chain(upstream) || upstream.newest_times(time).any(is_in_play))
+    }
+
+    /// Whether the leader can take `first` or one of its upstreams for a CronJob without the label for adoption.
+    fn has_lapse_in_chain(&self, first: &Ledger) -> bool {
+        let now = self.found.now;
         let mut chain =
-            std::iter::successors(Some(upstream), |ledger| Some(&self.all[ledger.version.after.as_ref()?].ledger));
-        let has_lapse = chain.any(|ledger| ledger.faults.has_lapse_in(&(ledger.faults.known_at(now)..=now)));
-        let has_input = upstream.newest_times(time).any(|input| !upstream.periods[&input].runs.is_empty());
-        watched.ledger.is_excluded(time) && (has_lapse || has_input)
+            std::iter::successors(Some(first), |ledger| Some(&self.all.get(ledger.version.after.as_ref()?)?.ledger));
+        chain.any(|ledger| ledger.faults.has_lapse_in(&(ledger.faults.known_at(now)..=now)))
     }
 
     /// A dependent starts only when the upstream owes no time in its window, nor its newest time before.
@@ -404,6 +418,8 @@ impl Watched {
         let known = ledger.faults.known_at(request.made);
         for (&time, period) in ledger.periods.range(request.range.clone()) {
             let is_left = period.is_listed && period.entered <= Some(request.made) && listed.contains(&time);
+            // The schedule has yet to start such a time, or to pass over it, which makes it outstanding again.
+            let is_pending = period.passed.is_none_or(|at| at >= known) && period.unstarted() != Wanted::No;
             let is_excused = match request.kind {
                 Kind::Dismissal => period.runs.iter().any(|run| run.end.is_some() && run.was_active_since(known)),
                 _ => {
@@ -411,7 +427,7 @@ impl Watched {
                         || ledger.backfills_before(time, known).next().is_some()
                 }
             };
-            if is_left && !is_excused {
+            if is_left && !is_pending && !is_excused {
                 found.blame(Invariant::Repetitions, self, time, &format!("is left out by {:?} {id}", request.kind));
             }
         }
