@@ -64,7 +64,7 @@ pub(super) enum Task {
     /// GET the Job of a run that may or may not have one.
     Lookup(RunId),
     /// GET the Job of a started run whose time is owed, and which neither the cache nor the status shows.
-    LookupOwed(WallTime),
+    LookupOwed(RunId),
 }
 
 impl SyncStatus {
@@ -140,8 +140,9 @@ impl SyncStatus {
                 on_found(cx.inputs, cx.drafts.memory, at);
                 return None;
             }
-            Task::Lookup(ref run) => ReconcileRequest::GetJob { key: cx.inputs.job_key(run) },
-            Task::LookupOwed(at) => ReconcileRequest::GetJob { key: cx.inputs.job_key(&RunId::Scheduled(at)) },
+            Task::Lookup(ref run) | Task::LookupOwed(ref run) => {
+                ReconcileRequest::GetJob { key: cx.inputs.job_key(run) }
+            }
         };
         self.awaiting = Some(task);
         Some(Next::Request(request))
@@ -183,7 +184,7 @@ impl Phase for SyncStatus {
             Some(Task::Reference(reference)) => on_referenced_job(cx, &reference, response)?,
             Some(Task::Lookup(RunId::Scheduled(at))) => on_lookup(cx, at, response)?,
             Some(Task::Lookup(run)) => on_requested_lookup(cx, &run, response)?,
-            Some(Task::LookupOwed(at)) => on_started_lookup(cx, at, response),
+            Some(Task::LookupOwed(run)) => on_started_lookup(cx, &run, response),
             Some(Task::Child { .. } | Task::SwitchToLive(_) | Task::Reapply(_)) | None => {}
         }
         Continue(())

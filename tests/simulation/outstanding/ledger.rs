@@ -109,6 +109,8 @@ pub(super) struct Period {
     pub(super) is_listed: bool,
     /// Whether it is excluded, but became outstanding while a missing label had switched off the policies.
     pub(super) lost_exclusion: bool,
+    /// Whether the history has said that the controller stopped a run for it.
+    pub(super) was_stopped: bool,
     /// When it was last dismissed.
     pub(super) dismissed: Option<Ms>,
 }

@@ -122,8 +122,9 @@ fn each_lost_time_is_outstanding_until_it_has_run_or_is_dismissed() {
 #[ignore = "slow"]
 fn regression_seeds_pass() {
     seeds::check_regressions::<Periods>(&[
-        (4, 24), // A run of a former schedule had too short a window, and started before an input.
-        (7, 2),  // An upstream's exclusion from before its creation was not passed on.
+        (4, 24),  // A run of a former schedule had too short a window, and started before an input.
+        (7, 2),   // An upstream's exclusion from before its creation was not passed on.
+        (79, 24), // A backfill's success was lost when the built-in controller removed its entry before the cache had its Job.
     ]);
 }
 

@@ -143,6 +143,12 @@ impl Report {
         self.runs.iter().any(|entry| entry.result == "unknown" && entry.at.timestamp_millis() == time)
             || self.may_be_done.is_some_and(|(first, last)| is_between(time, first, last))
     }
+
+    /// The times of the runs that it lists as stopped by `max-duration` or `Replace`.
+    pub(super) fn stopped(&self) -> impl Iterator<Item = Wall> {
+        let entries = self.runs.iter().filter(|entry| entry.result == "timedOut" || entry.result == "replaced");
+        entries.map(|entry| entry.at.timestamp_millis())
+    }
 }
 
 /// One version of a Job that the controller has created.

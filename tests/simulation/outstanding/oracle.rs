@@ -142,6 +142,9 @@ impl Oracle {
                 (period.is_listed, period.entered) = (true, Some(now));
             }
         }
+        for time in report.stopped() {
+            watched.ledger.periods.entry(time).or_default().was_stopped = true;
+        }
         watched.report = report;
     }
 
@@ -365,6 +368,8 @@ impl Watched {
                     found.count(case, name, time);
                 } else if period.may_be_lost(|_| true) {
                     found.count("outstanding in doubt", name, time);
+                } else if period.was_stopped && period.may_be_lost(|run| !run.may_be_hidden) {
+                    found.count("stopped as it succeeded", name, time);
                 } else if report.is_marked_unknown(time) && period.may_be_lost(|run| !run.may_be_hidden) {
                     found.count("unknown result", name, time);
                 } else {
