@@ -262,10 +262,7 @@ impl Oracle {
             Some(Kind::Backfill) => self.may_ignore_exclusion(watched, job.time),
             Some(Kind::Repetition) => period.lost_exclusion || !period.runs.is_empty(),
             // Without `missed-runs: all`, another success of the upstream can stand in for its excluded time.
-            _ if ledger.wants_all() == Wanted::No && ledger.is_excluded(job.time) => watched
-                .upstream(&self.all)
-                .is_some_and(|upstream| upstream.has_success_from(upstream.needed_for(job.time))),
-            _ => false,
+            _ => ledger.version.after.is_some() && ledger.wants_all() == Wanted::No && ledger.is_excluded(job.time),
         };
         if !ledger.may_run(job.time) && !is_excused {
             let what = format!("is excluded or not scheduled, but has the Job {}", job.name);
@@ -338,7 +335,12 @@ impl Oracle {
             if is_busy {
                 continue;
             }
-            let earliest = ledger.faults.walls(recently..=now).0;
+            let (earliest, latest) = ledger.faults.walls(recently..=now);
+            // No older run starts while the newest scheduled time is excluded.
+            let mut newest = ledger.newest_times(earliest).last().into_iter().chain(ledger.newest_times(latest).last());
+            if newest.any(|time| ledger.slot(time) == Some(Slot::Excluded)) && upstream.is_none() {
+                continue;
+            }
             let may_wait = |time: Wall| {
                 let is_early = matches!(ledger.slot(time), Some(Slot::Due(start)) if start >= earliest);
                 time >= earliest || is_early || upstream.is_some_and(|upstream| upstream.may_hold(time, recently))

@@ -429,3 +429,22 @@ async fn a_dependent_names_what_its_oldest_run_waits_for() {
         scene.end().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_repetition_starts_no_time_whose_success_the_same_reconcile_records() {
+    let mut scene = Scene::without_jobs(Mode::Adopted, BATCH, every_time(DAILY, json!({"suspend": true}))).await;
+    scene.until("08:01:00").await;
+    scene.backfill("early", "2026-03-01..2026-03-01", Jobs::Kept, |_| true).await;
+    scene.suspend("08:05:00", false).await;
+    let (scheduled, _) = scene.unfinished_jobs().await.remove(0);
+    assert_eq!(scene.outstanding().await, minutes([0]));
+
+    scene.world.kill().await;
+    scene.world.finish("default", &scheduled, "Complete").await;
+    scene.clear_active_list().await;
+    scene.request("again", "failed 2026-03-01..2026-03-01").await;
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:07:00").await;
+    assert_eq!((scene.unfinished_jobs().await, scene.outstanding().await), (vec![], vec![]));
+    scene.end().await;
+}
