@@ -33,9 +33,11 @@ impl Upstream {
         if need.request != Some(RequestKind::Failed)
             && let Some(newest) = self.plan.newest_time(need.at)
             && self.is_excluded(newest, !is_scheduled, find)
-            && self.oldest_missing(newest..=need.at).is_none()
+            && self.oldest_outstanding(&(newest..=need.at)).is_none()
         {
-            return UpstreamState::Skipped;
+            // The upstream may have a run for that time all the same, or has yet to skip it.
+            let is_open = self.oldest_missing(newest..=need.at).is_some();
+            return if is_open { UpstreamState::Awaited } else { UpstreamState::Skipped };
         }
         let inputs = self.plan.inputs(need);
         if self.oldest_lost(need, &inputs).is_some_and(|lost| succeeded > Some(lost)) {

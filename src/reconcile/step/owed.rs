@@ -115,8 +115,10 @@ pub(super) fn pass_over(
     runs.journal.edit_owed(|owed| {
         owed.passed.add(times.listed.into_iter().filter(|at| !passed_on.contains(at)));
         // The entries of these times have another reason, so the dependents have to look further up the chain.
+        // After an edit, they ask for times of the new schedule, which can lie anywhere before the next old one.
         if let Some(&last) = passed_on.last() {
-            owed.excluded.forget_through(last);
+            let next = pending_runs.times_after(last).next();
+            owed.excluded.forget_through(next.map_or(last, |next| next - TimeDelta::seconds(1)));
         }
     });
     if let Some(unlisted) = times.unlisted {

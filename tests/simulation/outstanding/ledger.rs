@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use super::faults::{Faults, STORED_WITHIN};
 use super::objects::{JobVersion, Kind, Version};
-use crate::engine::{Ms, Wall};
+use crate::engine::{HOUR, Ms, Wall};
 
 /// What the policies say about a scheduled time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +45,8 @@ struct Era {
     wants_all: bool,
     /// The scheduled times to which the leader can have applied it.
     applies: RangeInclusive<Wall>,
+    /// Its earlier times, which a clock that is set back after the edit can make due.
+    may_apply: RangeInclusive<Wall>,
     /// From then on, every leader knows of the next era.
     outdated: Ms,
     /// The last scheduled run before it began.
@@ -266,14 +268,17 @@ impl Ledger {
             self.periods.entry(*time).or_default();
         }
         let applies = after + 1..=Wall::MAX;
+        let may_apply = self.faults.walls(at..=at + 6 * HOUR).0.max(version.last_run + 1)..=after;
         let Version { wants_all, last_run, .. } = *version;
-        self.eras.push(Era { timetable, wants_all, applies, outdated: Ms::MAX, last_run });
+        self.eras.push(Era { timetable, wants_all, applies, may_apply, outdated: Ms::MAX, last_run });
 
         let wants_all = self.wants_all();
         for (time, period) in &mut self.periods {
             let eras = self.eras.iter().filter(|era| era.applies.contains(time));
             let is_due = Wanted::by(eras.map(|era| matches!(era.timetable.get(time), Some(Slot::Due(_)))));
-            period.wanted = is_due.min(wants_all);
+            let may_be_due =
+                self.eras.iter().any(|era| era.may_apply.contains(time) && era.timetable.contains_key(time));
+            period.wanted = is_due.max(if may_be_due { Wanted::Maybe } else { Wanted::No }).min(wants_all);
             for run in period.runs.iter_mut().filter(|run| run.request.is_none() && wants_all == Wanted::Maybe) {
                 run.wanted = Wanted::Maybe;
             }

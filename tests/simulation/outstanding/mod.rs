@@ -122,9 +122,12 @@ fn each_lost_time_is_outstanding_until_it_has_run_or_is_dismissed() {
 #[ignore = "slow"]
 fn regression_seeds_pass() {
     seeds::check_regressions::<Periods>(&[
-        (4, 24),  // A run of a former schedule had too short a window, and started before an input.
-        (7, 2),   // An upstream's exclusion from before its creation was not passed on.
+        (4, 24),   // A run of a former schedule had too short a window, and started before an input.
+        (7, 2),    // An upstream's exclusion from before its creation was not passed on.
         (79, 24), // A backfill's success was lost when the built-in controller removed its entry before the cache had its Job.
+        (143, 24), // An exclusion was not passed on after an edit of a suspended CronJob in the middle of a chain.
+        (158, 24), // A backfilled time from before an edit was repeated with the window of the former schedule.
+        (171, 24), // An excluded time became outstanding while the upstream's backfill had yet to leave it out.
     ]);
 }
 
