@@ -7,7 +7,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use super::analysis::Analysis;
-use crate::model::{ALL_TIME, MAX_LISTED, Outstanding, WallTime};
+use crate::model::{ALL_TIME, MAX_LISTED, Outstanding, StoredHistory, WallTime};
 use crate::plan::{Budget, RequestKind, RunRequest, Upstream};
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Run, RunBy, RunOutcome, RunSource, text};
 
@@ -100,8 +100,8 @@ impl Analysis<'_> {
         let unlisted = self.outstanding.remainder().filter(|remainder| remainder.overlaps(&times));
         let unlisted = unlisted.map_or(0, |remainder| remainder.count.min(run.count));
         let count = unlisted + self.outstanding.times_within(times).count() as u32;
-        // Without a stored set, as under `--run-history=false`, nothing shows that a time is not in it.
-        let is_tracked = self.history().log.outstanding.is_some() && self.is_time_wanted(run);
+        // Without a history, as under `--run-history=false`, nothing shows that a time is settled.
+        let is_tracked = matches!(self.cronjob.history, StoredHistory::Valid(_)) && self.is_time_wanted(run);
         let is_settled = || is_tracked && run.is_problem() && !self.is_still_owed(run.last_time());
         (count > 0 || is_settled()).then_some(count)
     }
