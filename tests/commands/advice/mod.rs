@@ -181,8 +181,8 @@ fn expected_successes(row: Row) -> BTreeMap<Work, usize> {
     };
     if row.missed_runs == MissedRuns::All {
         expected.insert(Work::Period(at("08:00:00")), 1);
-        // A run that a pause has skipped is not wanted.
-        let was_next_run_missed = row.next == Next::PastDeadline && row.pause == Pause::None;
+        // A run that `pause --until` has skipped is not wanted.
+        let was_next_run_missed = row.next == Next::PastDeadline && row.pause != Pause::Until;
         if has_next_run || was_next_run_missed {
             expected.insert(Work::Period(at("08:10:00")), 1);
         }
