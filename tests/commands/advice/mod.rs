@@ -154,6 +154,11 @@ async fn repair(row: Row, user: &mut User, questions: &[String]) -> Result<(), S
         user.follow_advice(flags).await?;
     }
     user.finish().await?;
+    // A time that the suspension has missed is outstanding only once `resume` has run, which warns of it.
+    if row.missed_runs == MissedRuns::All && row.pause == Pause::Suspended && row.next == Next::PastDeadline {
+        user.follow_advice("").await?;
+        user.finish().await?;
+    }
     // A colleague who finds the alert later must not start anything.
     let explanation = user.follow_advice(questions.last().unwrap()).await?;
     user.finish().await?;
