@@ -1,4 +1,4 @@
-//! Handles the lookup of a scheduled run that may have a Job which the status does not record.
+//! Handles the lookups of runs that may have a Job which the status does not record.
 
 use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::children::on_job_finished;
 use super::inputs::Inputs;
 use super::job_of;
-use super::outcomes::{add_active, mark_started};
+use super::outcomes::{add_active, end_run, mark_started, observe_gone};
 use super::phase::{Flow, PhaseContext};
 use crate::model::{Job, Policy, WallTime};
+use crate::plan::RunId;
 use crate::reconcile::call::StepError;
 use crate::reconcile::ledger::Observation;
 use crate::reconcile::memory::Memory;
@@ -62,5 +63,28 @@ fn recover_run(cx: &mut PhaseContext<'_, '_>, at: WallTime, job: Arc<Job>) {
             on_job_finished(cx, &job, finish);
         }
         None => {}
+    }
+}
+
+/// Handles the GET for the Job of a started run that neither the cache nor the status shows. No run waits for it, and
+/// if it fails, the run stays active until a later one succeeds.
+pub(super) fn on_started_lookup(cx: &mut PhaseContext<'_, '_>, run: &RunId, at: WallTime, response: ReconcileResponse) {
+    let job = match job_of(response) {
+        Ok(job) => Some(job).filter(|job| cx.inputs.is_child(job)),
+        Err(failure) if failure.is_not_found() => None,
+        Err(failure) if failure.is_unreadable() => return cx.outputs.report_unreadable(failure),
+        Err(failure) => {
+            cx.outputs.outcome.left_over = Some(StepError::of(&failure));
+            return;
+        }
+    };
+    match (run, job) {
+        (RunId::Scheduled(_), None) => _ = observe_gone(cx, at),
+        (RunId::Scheduled(_), Some(job)) if job.finish.is_none() => {}
+        // A requested run is active as long as the status lists it.
+        (_, Some(job)) if job.finish.is_none() && !job.deleting => {
+            cx.drafts.status.push_active(cx.inputs.profile.reference_to(&job));
+        }
+        (_, job) => end_run(cx, run, at, job.as_deref(), None),
     }
 }

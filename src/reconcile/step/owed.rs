@@ -13,17 +13,14 @@ use chrono::TimeDelta;
 
 use super::children::own_run;
 use super::inputs::Inputs;
-use super::job_of;
-use super::outcomes::{end_run, observe_gone, scheduled_time};
+use super::outcomes::scheduled_time;
 use super::phase::PhaseContext;
 use crate::model::{
     ALL_TIME, FinishedRun, HISTORY_ANNOTATION, JobResult, Loss, MAX_SERIES, Outstanding, Owed, Reason, Role, RunKey,
     SkippedRuns, UnreadableField, WallTime, later_of, minute_of, unix_minutes,
 };
 use crate::plan::{PendingRuns, Prospect, RequestKind, RunId, RunRequest, fingerprint};
-use crate::reconcile::call::StepError;
 use crate::reconcile::journal::Journal;
-use crate::reconcile::request::ReconcileResponse;
 
 /// How many owed times are examined for [`Owed::former_gap_s`], from the newest one back.
 const GAPS_EXAMINED: usize = 200;
@@ -220,48 +217,14 @@ fn passed_through(cx: &PhaseContext<'_, '_>) -> Option<WallTime> {
     cx.drafts.status.last_schedule_time().max(cx.drafts.history().skipped_through(cx.inputs.now))
 }
 
-/// The started runs whose Jobs are neither cached nor listed in the status. The built-in controller removes the entry
-/// of a finished Job, and the cache may not show that Job yet, so each needs a lookup.
-pub(super) fn started_without_job(cx: &PhaseContext<'_, '_>) -> Vec<RunId> {
-    let mut runs = backfills_without_job(cx);
-    let Some(owed) = owed_of(cx).filter(|owed| !owed.started.is_empty()) else { return runs };
+/// The owed times whose scheduled runs have started, and whose Jobs are neither cached nor listed in the status.
+pub(super) fn started_without_job(cx: &PhaseContext<'_, '_>) -> Vec<WallTime> {
+    let Some(owed) = owed_of(cx).filter(|owed| !owed.started.is_empty()) else { return Vec::new() };
     let listed = cx.drafts.status.active().iter().filter_map(|entry| RunId::minute_in(&cx.inputs.base, &entry.name));
     let cached = cx.drafts.children.iter().filter_map(|job| job.scheduled_time);
     let with_job = BTreeSet::from_iter(listed.chain(cached).map(unix_minutes));
     let is_recorded = |at: &WallTime| Some(*at) <= cx.drafts.status.last_schedule_time();
-    let times = owed.started.times().filter(|at| is_recorded(at) && !with_job.contains(&unix_minutes(*at)));
-    runs.extend(times.map(RunId::Scheduled));
-    runs
-}
-
-fn backfills_without_job(cx: &PhaseContext<'_, '_>) -> Vec<RunId> {
-    // An entry that this reconcile has removed has had its lookup.
-    let entries = || cx.inputs.base.status.active.iter().chain(cx.drafts.status.active().iter());
-    let has_job = |run: &RunId| {
-        let names = run.names(&cx.inputs.base);
-        let mut known = entries().map(|entry| &*entry.name).chain(cx.drafts.children.iter().map(|job| &*job.key.name));
-        known.any(|known| names.iter().any(|name| name == known))
-            || cx.inputs.cache.last_state(&cx.inputs.job_key(run)).is_some()
-    };
-    let open = RunId::open_in(cx.drafts.history()).map(|(run, _)| run);
-    open.filter(|run| matches!(run, RunId::Backfill(..)) && !has_job(run)).collect()
-}
-
-/// Handles the GET for one of [`started_without_job`]. No run waits for it.
-pub(super) fn on_started_lookup(cx: &mut PhaseContext<'_, '_>, run: &RunId, response: ReconcileResponse) {
-    let Some(at) = run.time() else { return };
-    match job_of(response) {
-        Ok(job) if cx.inputs.is_child(&job) && job.finish.is_some() => end_run(cx, run, at, Some(&job), None),
-        // A backfill's run is active as long as the status lists it.
-        Ok(job) if cx.inputs.is_child(&job) && run.request().is_some() && !job.deleting => {
-            cx.drafts.status.push_active(cx.inputs.profile.reference_to(&job));
-        }
-        Ok(job) if cx.inputs.is_child(&job) => {}
-        Err(failure) if failure.is_unreadable() => cx.outputs.report_unreadable(failure),
-        Err(failure) if !failure.is_not_found() => cx.outputs.outcome.left_over = Some(StepError::of(&failure)),
-        Ok(_) | Err(_) if run.request().is_some() => end_run(cx, run, at, None, None),
-        Ok(_) | Err(_) => _ = observe_gone(cx, at),
-    }
+    owed.started.times().filter(|at| is_recorded(at) && !with_job.contains(&unix_minutes(*at))).collect()
 }
 
 /// Makes the times outstanding that were passed over and that nothing is going to run. Call it once the reconcile has

@@ -12,13 +12,13 @@ use super::drafts::Drafts;
 use super::entries::{check_reference, list_active, list_unrecorded, on_referenced_job};
 use super::inputs::Inputs;
 use super::limits::report_lost_pause;
-use super::lookups::{on_found, on_lookup};
+use super::lookups::{on_found, on_lookup, on_started_lookup};
 use super::old_jobs::{Deletion, beyond_limits, on_old_deleted};
 use super::outcomes::{observe_deleted, observe_end};
 use super::outputs::Outputs;
-use super::owed::{begin_to_track, on_started_lookup, owe_active_jobs, report_unreadable_field, started_without_job};
+use super::owed::{begin_to_track, owe_active_jobs, report_unreadable_field, started_without_job};
 use super::phase::{Flow, Handoff, NewBase, Next, Phase, PhaseContext, Purpose, Stop};
-use super::requested::{RequestedRuns, on_requested_lookup, recover_requests};
+use super::requested::{RequestedRuns, end_requested, on_requested_lookup, recover_requests};
 use super::status::Additions;
 use crate::model::{ApiFailure, EventType, Job, JobResult, ObjectReference, Uid, WallTime};
 use crate::plan::{CronJobObject, RunId};
@@ -34,8 +34,8 @@ pub(super) struct SyncStatus {
     stages: &'static [Stage],
     /// The scheduled runs to look up after those.
     unconfirmed: Vec<WallTime>,
-    /// Whether the owed runs have been looked up, which comes last.
-    has_checked_owed: bool,
+    /// Whether the started runs without a known Job have been looked up, which comes last.
+    has_checked_started: bool,
     /// The task whose request is in flight.
     awaiting: Option<Task>,
     /// The CronJob from a GET, if this reconcile has sent one.
@@ -63,8 +63,9 @@ pub(super) enum Task {
     Reference(Box<ObjectReference>),
     /// GET the Job of a run that may or may not have one.
     Lookup(RunId),
-    /// GET the Job of a started run whose time is owed, and which neither the cache nor the status shows.
-    LookupOwed(RunId),
+    /// GET the Job of a requested or an owed run that neither the cache nor the status shows. The built-in controller
+    /// removes the entry of a finished Job, and the cache may not have that Job yet.
+    LookupStarted(RunId, WallTime),
 }
 
 impl SyncStatus {
@@ -79,7 +80,7 @@ impl SyncStatus {
             tasks: requested.unconfirmed.into_iter().map(Task::Lookup).collect(),
             stages: cx.inputs.profile.stages,
             unconfirmed: cx.drafts.memory.runs.lookups().collect(),
-            has_checked_owed: false,
+            has_checked_started: false,
             awaiting: None,
             live,
             deletion_budget: DeletionBudget::new(cx.inputs.now),
@@ -99,8 +100,10 @@ impl SyncStatus {
         if self.tasks.is_empty() {
             self.tasks.extend(self.unconfirmed.drain(..).map(RunId::Scheduled).map(Task::Lookup));
         }
-        if self.tasks.is_empty() && !std::mem::replace(&mut self.has_checked_owed, true) {
-            self.tasks.extend(started_without_job(cx).into_iter().map(Task::LookupOwed));
+        if self.tasks.is_empty() && !std::mem::replace(&mut self.has_checked_started, true) {
+            let mut runs = end_requested(cx);
+            runs.extend(started_without_job(cx).into_iter().map(|at| (RunId::Scheduled(at), at)));
+            self.tasks.extend(runs.into_iter().map(|(run, at)| Task::LookupStarted(run, at)));
         }
         self.tasks.pop_front()
     }
@@ -140,7 +143,7 @@ impl SyncStatus {
                 on_found(cx.inputs, cx.drafts.memory, at);
                 return None;
             }
-            Task::Lookup(ref run) | Task::LookupOwed(ref run) => {
+            Task::Lookup(ref run) | Task::LookupStarted(ref run, _) => {
                 ReconcileRequest::GetJob { key: cx.inputs.job_key(run) }
             }
         };
@@ -184,7 +187,7 @@ impl Phase for SyncStatus {
             Some(Task::Reference(reference)) => on_referenced_job(cx, &reference, response)?,
             Some(Task::Lookup(RunId::Scheduled(at))) => on_lookup(cx, at, response)?,
             Some(Task::Lookup(run)) => on_requested_lookup(cx, &run, response)?,
-            Some(Task::LookupOwed(run)) => on_started_lookup(cx, &run, response),
+            Some(Task::LookupStarted(run, at)) => on_started_lookup(cx, &run, at, response),
             Some(Task::Child { .. } | Task::SwitchToLive(_) | Task::Reapply(_)) | None => {}
         }
         Continue(())

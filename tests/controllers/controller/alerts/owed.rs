@@ -2,6 +2,7 @@
 //! clean-up of the built-in CronJob controller.
 
 use cronjob_controller::sandbox::call::Subresource;
+use cronjob_controller::sandbox::faults::{Hold, Release};
 
 use super::backfills::{BAD_DAY, Jobs, daily, day};
 use super::outstanding::every_time;
@@ -447,4 +448,32 @@ async fn a_repetition_starts_no_time_whose_success_the_same_reconcile_records() 
     scene.until("08:07:00").await;
     assert_eq!((scene.unfinished_jobs().await, scene.outstanding().await), (vec![], vec![]));
     scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_requested_run_that_no_cache_shows_gets_its_result_from_the_api_server() {
+    for (request, get_fails) in [(day(3), false), (day(3), true), ("now".to_owned(), false)] {
+        let mut scene = Scene::after_success().await;
+        scene.world.sandbox.hold_cache(BATCH.jobs(), Hold { until: Release::Told, lists: true });
+        scene.request("one", &request).await;
+        scene.world.kill().await;
+        let created = scene.world.status(BATCH.cronjobs(), "default", "c")["active"][0]["name"].clone();
+        scene.world.finish("default", created.as_str().unwrap(), "Complete").await;
+        scene.clear_active_list().await;
+        if get_fails {
+            scene
+                .world
+                .sandbox
+                .faults()
+                .install(Fault::refuse(500, None).on(Verb::Get).resource("batch", "jobs").times(3));
+        }
+        scene.restart(config(&TYPES)).await;
+        scene.until("08:04:00").await;
+
+        let outcomes = scene.api.outcomes(&scene.world);
+        assert!(outcomes.len() == 2 && outcomes.iter().all(|it| it.ends_with("succeeded")), "{request}: {outcomes:?}");
+        assert_eq!((scene.outstanding().await, scene.chat()), (vec![], vec![]));
+        scene.world.sandbox.heal();
+        scene.end().await;
+    }
 }

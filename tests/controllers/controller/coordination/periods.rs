@@ -320,3 +320,53 @@ async fn an_exclusion_is_still_passed_on_after_an_edit_of_the_upstreams_schedule
     assert_eq!(crowd.outcomes("report"), ["08:30 succeeded", "09:30 UpstreamSkipped etl"]);
     crowd.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_exclusion_of_the_root_passes_a_suspended_dependent_whose_schedule_is_edited() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("etl", HOURLY, "1m", json!({"missed-runs": "all", "exclude": "Sun 09:00..09:05"})).await;
+    crowd.add("report", HOURLY, "1m", json!({"missed-runs": "all", "after": "etl"})).await;
+    crowd.add("mail", "30 * * * *", "1m", json!({"missed-runs": "all", "after": "report"})).await;
+    crowd.until("08:40:00").await;
+    crowd.edit("report", json!({"spec": {"suspend": true}})).await;
+    crowd.until("09:20:00").await;
+    crowd.edit("report", json!({"spec": {"schedule": "10 * * * *"}})).await;
+    crowd.edit("report", json!({"spec": {"suspend": false}})).await;
+    crowd.until("10:40:00").await;
+    assert_eq!(crowd.outcomes("mail"), ["08:30 succeeded", "09:30 UpstreamSkipped report", "10:30 succeeded"]);
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_time_of_both_the_old_and_the_new_schedule_keeps_the_wider_window() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("etl", "*/20 * * * *", "1m", json!({"missed-runs": "all"})).await;
+    crowd.add("rollup", "*/20 * * * *", "1m", json!({"after": "etl", "missed-runs": "all"})).await;
+    crowd.fail_first_period().await;
+    crowd.set_outcome("rollup", "fail").await;
+    crowd.until("08:50:00").await;
+    crowd.edit("rollup", json!({"spec": {"schedule": "40 * * * *"}})).await;
+    crowd.annotate("rollup", json!({"run.again": "failed 2026-03-01T08:40..2026-03-01T08:40"})).await;
+    crowd.until("09:10:00").await;
+    assert_eq!(crowd.starts_of("rollup"), [41], "the repetition waits for the input of 08:00");
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_excluded_time_is_not_outstanding_because_the_upstream_has_a_run_for_it() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("etl", "0 2,14 * * *", "10m", json!({})).await;
+    crowd.add("report", "0 15 * * *", "1m", json!({"after": "etl"})).await;
+    crowd.set_outcome("etl", "fail").await;
+    crowd.annotate("etl", json!({"run.bad": "2026-02-02T02:00..2026-02-02T02:00"})).await;
+    crowd.set_outcome("etl", "complete").await;
+    crowd.annotate("etl", json!({"run.later": "2026-02-03T02:00..2026-02-03T02:00"})).await;
+    crowd.until("08:15:00").await;
+    crowd.annotate("etl", json!({"run.open": "2026-02-02T14:00..2026-02-02T14:00"})).await;
+    crowd.annotate("etl", json!({"exclude": "Mon 14:00..14:30"})).await;
+    crowd.annotate("report", json!({"run.day": "2026-02-02..2026-02-02"})).await;
+    crowd.until("08:40:00").await;
+    assert_eq!((crowd.starts_of("report"), crowd.has_outstanding("report")), (vec![], false));
+    assert!(crowd.message("report", "RunSkipped").contains("it is excluded for CronJob etl"));
+    crowd.end().await;
+}
