@@ -369,6 +369,14 @@ impl Ledger {
             || self.backfills_before(time, Ms::MAX).next().is_some()
     }
 
+    /// Whether a clock that was ahead made `time` outstanding before it was due, and a later run for it is active.
+    pub(super) fn runs_after_clock_step(&self, time: Wall) -> bool {
+        let period = &self.periods[&time];
+        let Some(entered) = period.entered else { return false };
+        let was_early = entered < self.faults.elapsed_at(time) && time <= self.faults.walls(0..=entered).1;
+        was_early && period.runs.iter().any(|run| run.end.is_none() && run.created > entered)
+    }
+
     /// Whether `time` has certainly been owed or still to start from `since` until now.
     pub(super) fn has_owed_since(&self, time: Wall, since: Ms) -> bool {
         let period = &self.periods[&time];

@@ -370,8 +370,7 @@ impl Watched {
                     found.count(case, name, time);
                 } else if period.may_be_lost(|_| true) {
                     found.count("outstanding in doubt", name, time);
-                } else if period.runs.iter().any(|run| run.end.is_none() && Some(run.created) > period.entered) {
-                    // A clock that was ahead has passed over this time before its run.
+                } else if ledger.runs_after_clock_step(time) {
                     found.count("outstanding before its run", name, time);
                 } else if period.was_stopped && period.may_be_lost(|run| !run.may_be_hidden) {
                     found.count("stopped as it succeeded", name, time);
