@@ -1,25 +1,25 @@
-//! The commands `backfill` and `dismiss`.
+//! The command `backfill`, for one CronJob.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{anyhow, bail};
 
-use super::ping::RESPONSE_TIMEOUT;
 use super::request::RunParameters;
 use super::target::Target;
 use super::trigger::blocker;
 use crate::api::rfc3339;
 use crate::client::FieldOwners;
 use crate::mask::Mask;
-use crate::model::{Environment, Outstanding, Policy, Reason, WallTime};
-use crate::plan::{Budget, MAX_BACKFILL_RUNS, PREFIX, Plan, Prospect, RequestKind, UserTime};
+use crate::model::{Environment, Outstanding, Policy, Reason, Uid, WallTime};
+use crate::plan::{Budget, MAX_BACKFILL_RUNS, PREFIX, Plan, Prospect, Rejection, RequestKind, UserTime};
 use crate::query::{CronJobRecord, CronJobSnapshot, text};
 
-const ONLY_ADOPTED: &str = "Outstanding times can be run or dismissed only while cronjob-controller runs the CronJob";
+pub(super) const ONLY_ADOPTED: &str =
+    "Outstanding times can be run or dismissed only while cronjob-controller runs the CronJob";
 
 /// A range as the value of a request has it.
-fn range_text(first: WallTime, last: WallTime) -> String {
+pub(super) fn range_text(first: WallTime, last: WallTime) -> String {
     format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0))
 }
 
@@ -32,13 +32,19 @@ fn describe(variables: &Environment) -> String {
     Vec::from_iter(variables.iter().map(flag)).join(" ")
 }
 
+pub(crate) struct BackfillOptions {
+    pub(crate) parameters: RunParameters,
+    /// The CronJobs of a command that backfills several. It is empty for a single one.
+    pub(crate) together: BTreeSet<Uid>,
+}
+
 impl Target<'_> {
     fn time(&self, at: WallTime) -> String {
         text::time(at, self.snapshot.zone(self.as_of))
     }
 
     /// The plan, unless the schedule is invalid. The controller then leaves a request with a range open.
-    fn valid_plan(&self) -> anyhow::Result<Plan> {
+    pub(super) fn valid_plan(&self) -> anyhow::Result<Plan> {
         let plan = self.snapshot.plan(self.as_of);
         if let Err(invalid) = plan.pending_runs() {
             bail!(invalid.in_field());
@@ -47,7 +53,7 @@ impl Target<'_> {
     }
 
     /// As in "3 runs, FIRST to LAST". `noun` is the singular.
-    fn describe_times(&self, times: &[WallTime], noun: &str) -> String {
+    pub(crate) fn describe_times(&self, times: &[WallTime], noun: &str) -> String {
         match *times {
             [] => format!("0 {noun}s"),
             [only] => format!("1 {noun}, {}", self.time(only)),
@@ -55,7 +61,7 @@ impl Target<'_> {
         }
     }
 
-    fn list_times(&self, times: &[WallTime]) {
+    pub(super) fn list_times(&self, times: &[WallTime]) {
         let zone = self.snapshot.zone(self.as_of);
         times.iter().for_each(|at| self.report.info(format!("  {}", text::time(*at, zone))));
     }
@@ -66,9 +72,10 @@ impl Target<'_> {
         &mut self,
         when: &str,
         times: &[WallTime],
-        parameters: &RunParameters,
+        options: &BackfillOptions,
         is_needed: impl Fn(&CronJobRecord) -> bool,
     ) -> anyhow::Result<bool> {
+        let BackfillOptions { parameters, together } = options;
         if self.cronjob().spec.policy == Policy::Replace
             && let Some(at) = self.snapshot.starts(self.as_of).next()
         {
@@ -91,7 +98,9 @@ impl Target<'_> {
             self.list_times(times);
             return Ok(true);
         }
-        self.report.info(format!("To stop it: {}", self.stop_command(&self.request_id())));
+        if together.is_empty() {
+            self.report.info(format!("To stop it: {}", self.cancel_command()));
+        }
         if let Some(job) = blocker(self, true).filter(|_| !parameters.force) {
             self.warn(&format!("the backfill waits while Job {job} is active"));
         }
@@ -125,17 +134,22 @@ impl Target<'_> {
     }
 
     /// Says what the upstreams do to the runs that a request of this `kind` has for `times`.
-    fn warn_of_upstreams(&self, kind: RequestKind, times: &[WallTime]) {
+    fn warn_of_upstreams(&self, kind: RequestKind, times: &[WallTime], options: &BackfillOptions) {
         if self.snapshot.after().is_empty() {
             return;
         }
         let upstreams = self.snapshot.after().join(" and ");
-        self.report.info(format!("Each run waits until {upstreams} has succeeded for the times that it needs."));
+        if options.together.is_empty() {
+            self.report.info(format!("Each run waits until {upstreams} has succeeded for the times that it needs."));
+        }
+        let mut repaired = self.snapshot.upstreams();
+        repaired.retain(|upstream| options.together.contains(&upstream.cronjob.uid));
         let mut groups: BTreeMap<String, Vec<WallTime>> = BTreeMap::new();
         for (at, obstacle) in self.snapshot.backfill_obstacles(self.as_of, kind, times) {
             let upstream = obstacle.cause.upstream().map_or("", |name| name);
             let effect = match (obstacle.cause.reason, obstacle.is_final) {
                 (Reason::UpstreamSkipped, _) => format!("left out, because {upstream} excludes an input"),
+                _ if repaired.iter().any(|repaired| *repaired.cronjob.key.name == *upstream) => continue,
                 (_, true) => format!("left out and outstanding, because an input is outstanding for {upstream}"),
                 (_, false) => format!("held until {upstream} has succeeded for an input"),
             };
@@ -146,8 +160,26 @@ impl Target<'_> {
         }
     }
 
+    /// Warns of the `times` that get another run besides that of this backfill.
+    fn warn_of_second_runs(&self, times: &[WallTime]) {
+        let is_held = self.snapshot.plan(self.as_of).hold().is_some();
+        let mut groups: BTreeMap<String, Vec<WallTime>> = BTreeMap::new();
+        for (at, prospect) in self.snapshot.times_with_other_run(self.as_of, times) {
+            let other_run = match prospect {
+                Prospect::Active => "another run is active".to_owned(),
+                Prospect::Scheduled if is_held => "the schedule starts a run too if the CronJob is resumed".to_owned(),
+                Prospect::Scheduled => "the scheduled run is still going to start".to_owned(),
+                Prospect::Backfill(id) | Prospect::Repetition(id) => format!("the request run.{id} starts a run too"),
+            };
+            groups.entry(other_run).or_default().push(at);
+        }
+        for (other_run, times) in groups {
+            self.warn(&format!("{}, will run twice: {other_run}", self.describe_times(&times, "time")));
+        }
+    }
+
     /// Warns of times in `range` that no command can name one by one. `advice` says what to do about them.
-    fn warn_of_unlisted(&self, set: &Outstanding, range: &RangeInclusive<WallTime>, advice: &str) {
+    pub(super) fn warn_of_unlisted(&self, set: &Outstanding, range: &RangeInclusive<WallTime>, advice: &str) {
         if let Some(rest) = set.remainder().filter(|rest| rest.overlaps(range)) {
             let rest = rest.describe(|at| text::timestamp(at, self.snapshot.zone(self.as_of)));
             self.warn(&format!("some outstanding times are not listed: {rest}. {advice}"));
@@ -155,22 +187,50 @@ impl Target<'_> {
     }
 }
 
-/// Requests a run for each scheduled time in `range`, and returns those times.
-pub(crate) async fn backfill(
+/// The scheduled times in `range`, which may be none. It fails if one backfill cannot run them.
+pub(crate) fn times_to_backfill(
+    target: &Target<'_>,
+    range: &RangeInclusive<WallTime>,
+) -> anyhow::Result<Vec<WallTime>> {
+    let pending_runs =
+        target.snapshot.plan(target.as_of).stored_pending_runs().map_err(|invalid| anyhow!(invalid.in_field()))?;
+    let bounds = (UserTime::Exact(*range.start()), UserTime::Exact(*range.end()));
+    match pending_runs.backfill_times(bounds, None, &mut Budget::full()) {
+        Err(Rejection::Empty) => Ok(Vec::new()),
+        times => times.map_err(|why| cannot_backfill(target, range, why)),
+    }
+}
+
+fn cannot_backfill(target: &Target<'_>, range: &RangeInclusive<WallTime>, why: Rejection) -> anyhow::Error {
+    anyhow!("cannot backfill from {} to {}: {why}", target.time(*range.start()), target.time(*range.end()))
+}
+
+/// Checks that the scheduled times in `range` can be backfilled, and returns them. It requests nothing.
+pub(crate) async fn check_backfill(
     target: &mut Target<'_>,
-    range: RangeInclusive<WallTime>,
+    range: &RangeInclusive<WallTime>,
     parameters: &RunParameters,
 ) -> anyhow::Result<Vec<WallTime>> {
     target.require_controller("trigger starts a single run with any controller").await?;
-    let pending_runs =
-        target.snapshot.plan(target.as_of).stored_pending_runs().map_err(|invalid| anyhow!(invalid.in_field()))?;
-    let (from, to) = range.into_inner();
-    let times = pending_runs.backfill_times((UserTime::Exact(from), UserTime::Exact(to)), None, &mut Budget::full());
-    let times =
-        times.map_err(|why| anyhow!("cannot backfill from {} to {}: {why}", target.time(from), target.time(to)))?;
-    target.request_backfill(&range_text(times[0], times[times.len() - 1]), &times, parameters, |_| true).await?;
-    target.warn_of_upstreams(RequestKind::Run, &times);
+    let times = times_to_backfill(target, range)?;
+    let (Some(&first), Some(&last)) = (times.first(), times.last()) else {
+        return Err(cannot_backfill(target, range, Rejection::Empty));
+    };
+    target.request_patch(&parameters.value(&range_text(first, last))?)?;
     Ok(times)
+}
+
+/// Requests a run for each of the `times` that [`check_backfill`] has returned.
+pub(crate) async fn backfill(
+    target: &mut Target<'_>,
+    times: &[WallTime],
+    options: &BackfillOptions,
+) -> anyhow::Result<()> {
+    let (Some(&first), Some(&last)) = (times.first(), times.last()) else { return Ok(()) };
+    target.warn_of_second_runs(times);
+    target.request_backfill(&range_text(first, last), times, options, |_| true).await?;
+    target.warn_of_upstreams(RequestKind::Run, times, options);
+    Ok(())
 }
 
 /// The outstanding times in `range` that nothing is going to start.
@@ -183,7 +243,7 @@ fn times_to_repeat(plan: &Plan, range: &RangeInclusive<WallTime>) -> Vec<WallTim
 pub(crate) async fn backfill_failed(
     target: &mut Target<'_>,
     range: RangeInclusive<WallTime>,
-    parameters: &RunParameters,
+    options: &BackfillOptions,
 ) -> anyhow::Result<Vec<WallTime>> {
     target.require_controller(ONLY_ADOPTED).await?;
     let plan = target.valid_plan()?;
@@ -197,18 +257,18 @@ pub(crate) async fn backfill_failed(
     if let Some(warning) = target.snapshot.warning_of_done_work(target.as_of, first..=last) {
         target.warn(&warning);
     }
-    target.show_variables(&plan, &times, &parameters.env)?;
+    target.show_variables(&plan, &times, &options.parameters.env)?;
     // The same command may be running a second time.
     let (snapshot, as_of) = (target.snapshot.clone(), target.as_of);
     let is_needed = |live: &CronJobRecord| {
         let live = CronJobSnapshot { cronjob: live.clone().into(), ..snapshot.clone() };
         !times_to_repeat(&live.plan(as_of), &(first..=last)).is_empty()
     };
-    if !target.request_backfill(&format!("failed {}", range_text(first, last)), &times, parameters, is_needed).await? {
+    if !target.request_backfill(&format!("failed {}", range_text(first, last)), &times, options, is_needed).await? {
         target.announce(&why_nothing_is_requested(&target.snapshot.plan(as_of), &range));
         return Ok(Vec::new());
     }
-    target.warn_of_upstreams(RequestKind::Failed, &times[..times.len().min(MAX_BACKFILL_RUNS)]);
+    target.warn_of_upstreams(RequestKind::Failed, &times[..times.len().min(MAX_BACKFILL_RUNS)], options);
     Ok(times)
 }
 
@@ -231,56 +291,4 @@ fn why_nothing_is_requested(plan: &Plan, range: &RangeInclusive<WallTime>) -> St
     let has_other_times = set.times_within(range.clone()).count() < set.count() as usize;
     let time = if has_other_times { "listed time in that range" } else { "outstanding time" };
     format!("needs no further request: each {time} has a run, and {why}")
-}
-
-/// Gives up the outstanding times in `range`, and waits until the controller has stored that.
-pub(crate) async fn dismiss(target: &mut Target<'_>, range: RangeInclusive<WallTime>) -> anyhow::Result<()> {
-    target.require_controller(ONLY_ADOPTED).await?;
-    let set = target.valid_plan()?.outstanding();
-    let times = Vec::from_iter(set.times_within(range.clone()));
-    let unlisted = set.remainder().filter(|rest| rest.is_within(&range));
-    if unlisted.is_none() {
-        target.warn_of_unlisted(&set, &range, "They stay, because only a range that includes them all dismisses them");
-    }
-    let bounds = || times.iter().copied().chain(unlisted.into_iter().flat_map(|rest| [rest.first, rest.last]));
-    let (Some(first), Some(last)) = (bounds().min(), bounds().max()) else {
-        target.announce(if set.is_empty() {
-            "has no outstanding time"
-        } else {
-            "has no time to dismiss in that range"
-        });
-        return Ok(());
-    };
-    target.submit_if(&format!("dismiss {}", range_text(first, last)), |_| true).await?;
-    if !target.is_dry_run() {
-        await_dismissal(target, &times).await?;
-    }
-    let listed = target.describe_times(&times, "outstanding time");
-    let zone = target.snapshot.zone(target.as_of);
-    target.announce(&match unlisted.map(|rest| rest.describe(|at| text::timestamp(at, zone))) {
-        None => format!("dismissed: {listed}"),
-        Some(rest) if times.is_empty() => format!("dismissed: {rest}"),
-        Some(rest) => format!("dismissed: {listed}, and {rest}"),
-    });
-    if target.is_dry_run() {
-        target.list_times(&times);
-    }
-    Ok(())
-}
-
-async fn await_dismissal(target: &mut Target<'_>, times: &[WallTime]) -> anyhow::Result<()> {
-    let id = target.request_id();
-    let is_done = |live: &CronJobRecord| live.history.get().progress(&id).is_some_and(|progress| progress.done);
-    let polled = target.poll(RESPONSE_TIMEOUT, is_done).await;
-    target.remove_request().await?;
-    polled?;
-    ensure!(
-        is_done(&target.cronjob()),
-        "the controller has not confirmed the dismissal, and the request is withdrawn. It may still take effect; check \
-         with history"
-    );
-    let set = target.snapshot.plan(target.as_of).outstanding();
-    let rest = text::outstanding(&set, target.snapshot.zone(target.as_of));
-    ensure!(times.iter().all(|at| !set.contains(*at)), "not all were dismissed, or one has failed again. {rest}");
-    Ok(())
 }

@@ -124,7 +124,7 @@ fn warn_of_old_times(target: &Target<'_>, times: &TooOld) {
         count => (format!("{about}{count} scheduled times, {first} to {last}, are"), "them"),
     };
     let will = if target.is_dry_run() { "would" } else { "will" };
-    let command = target.client.invocation.own(&format!("backfill {} --failed", target.snapshot.cronjob.arguments()));
+    let command = target.command("backfill", "--failed");
     target.warn(&format!("{subject} too old to start, and {will} be outstanding. To run {them}: {command}"));
 }
 
@@ -196,7 +196,8 @@ fn next_run(target: &Target<'_>) -> String {
 /// Warns about what a pause does not stop: open run requests and active Jobs.
 fn warn_of_remaining_runs(target: &Target<'_>) {
     for request in target.snapshot.cronjob.open_requests() {
-        target.warn(&format!("a request goes on starting runs. To stop it: {}", target.stop_command(&request.id)));
+        let stop = if request.range.is_some() { target.cancel_command() } else { target.stop_command(&request.id) };
+        target.warn(&format!("a request goes on starting runs. To stop it: {stop}"));
     }
     let names: Vec<_> = target.snapshot.cronjob.status.active.iter().map(|job| &*job.name).collect();
     if !names.is_empty() {

@@ -54,7 +54,7 @@ impl Target<'_> {
     }
 
     /// Prints a result line: the CronJob's name, `text`, and the dry run suffix if there is one.
-    pub(super) fn announce(&self, text: &str) {
+    pub(crate) fn announce(&self, text: &str) {
         self.report.info(format!("{} {text}{}", self.snapshot.cronjob, self.client.suffix()));
     }
 
@@ -63,7 +63,7 @@ impl Target<'_> {
         self.report.info(format!("job.{group}/{name} created{}", self.client.suffix()));
     }
 
-    pub(super) fn warn(&self, text: &str) {
+    pub(crate) fn warn(&self, text: &str) {
         self.report.warning(format!("{}: {text}", self.snapshot.cronjob));
     }
 
@@ -83,6 +83,16 @@ impl Target<'_> {
 
     pub(super) fn stop_command(&self, id: &str) -> String {
         stop_command(self.client, &self.snapshot.cronjob, id)
+    }
+
+    /// This program's command `verb` for the CronJob, with `flags`.
+    pub(super) fn command(&self, verb: &str, flags: &str) -> String {
+        self.client.invocation.own(&format!("{verb} {} {flags}", self.snapshot.cronjob.arguments()))
+    }
+
+    /// The command that withdraws the open backfills.
+    pub(super) fn cancel_command(&self) -> String {
+        self.command("backfill", "--cancel")
     }
 
     /// Rereads the CronJob from the API server and returns its JSON.

@@ -11,7 +11,7 @@ use super::direct;
 use super::start::{self, TriggerOptions, Triggered};
 use super::target::Target;
 use crate::model::Policy;
-use crate::query::{CronJobRecord, RunBy};
+use crate::query::{CronJobRecord, RunBy, text};
 
 /// Starts the run. Returns once its Job exists, or with `--failed` once it waits in the queue of its pool.
 pub(crate) async fn trigger(target: &mut Target<'_>, options: &TriggerOptions) -> anyhow::Result<Triggered> {
@@ -31,6 +31,7 @@ pub(crate) async fn trigger(target: &mut Target<'_>, options: &TriggerOptions) -
         bail!("Job {job} is still active, and the concurrency limit allows no further run; --force starts one anyway");
     }
     target.warn_of_freeze();
+    warn_of_outstanding(target);
     if is_direct {
         let job = direct::create(target, parameters).await?;
         target.announce_job(&job);
@@ -48,6 +49,26 @@ pub(crate) async fn trigger(target: &mut Target<'_>, options: &TriggerOptions) -
         target.warn(&format!("concurrencyPolicy Replace deletes the active Job {}", job.name));
     }
     start::follow_request(target, options, replaces && !cronjob.status.active.is_empty()).await
+}
+
+/// Warns that the run does the work of no outstanding time.
+fn warn_of_outstanding(target: &Target<'_>) {
+    let set = target.snapshot.outstanding(target.as_of);
+    if set.is_empty() {
+        return;
+    }
+    let next = match target.snapshot.repair(target.as_of) {
+        Some(repair) => {
+            let command = target.client.invocation.own(&repair.arguments(&target.snapshot.cronjob.key.namespace));
+            format!("This command does: {command}")
+        }
+        None => {
+            let explain = target.client.invocation.own(&format!("explain {}", target.snapshot.cronjob.arguments()));
+            format!("See what they need with: {explain}")
+        }
+    };
+    let times = text::outstanding(&set, target.snapshot.zone(target.as_of));
+    target.warn(&format!("{times}. trigger runs no outstanding time. {next}"));
 }
 
 /// Whether `live` has a scheduled or a manual run that the earlier version `listed` lacks, other than that of the

@@ -106,7 +106,7 @@ impl Coordination {
             Some(level) => level.nodes.extend(absent),
             None => levels.extend((!absent.is_empty()).then_some(Level { nodes: absent, omitted: 0, is_own: false })),
         }
-        let dependents = levels_from(snapshot, |upstream| neighbours.dependents(upstream).cloned().collect());
+        let dependents = levels_from(&snapshot.clone().among(neighbours), CronJobSnapshot::dependents);
         if !levels.is_empty() || !dependents.is_empty() {
             levels.push(Level { nodes: vec![node(snapshot)], omitted: 0, is_own: true });
             levels.extend(dependents.iter().map(level));

@@ -59,7 +59,9 @@ impl Server {
     pub(super) fn apply(&mut self, request: &ReconcileRequest, now: WallTime) -> ReconcileResponse {
         let missing = || failure(404, "NotFound");
         let response = match request {
-            ReconcileRequest::GetCronJob { .. } => ReconcileResponse::CronJob(Ok(self.cronjob.clone())),
+            ReconcileRequest::GetCronJob { .. } | ReconcileRequest::GetUpstream { .. } => {
+                ReconcileResponse::CronJob(Ok(self.cronjob.clone()))
+            }
             ReconcileRequest::GetJob { key } => {
                 ReconcileResponse::Job(self.jobs.get(&key.name).map(|object| object.job.clone()).ok_or_else(missing))
             }

@@ -352,6 +352,11 @@ impl PendingRuns {
         self.times.after(start, self.local)
     }
 
+    /// The first scheduled time at or after `start`, even if it is excluded.
+    pub(crate) fn first_time_from(&self, start: WallTime) -> Option<WallTime> {
+        self.times_after(self.align(start - SECOND)).next()
+    }
+
     /// Runs scheduled up to this time are past their starting deadline. `None` if there is no deadline.
     pub fn window(&self) -> Option<WallTime> {
         self.window

@@ -35,6 +35,8 @@ pub struct Memory {
     pub(super) recovered: bool,
     /// True if no open run request (a manual run or backfill) can have a Job that this actor does not know of.
     pub(super) requests_confirmed: bool,
+    /// A hash of the backfills for which the cache is known to have the requests of the upstreams.
+    pub(super) upstreams_read_for: u32,
     /// A hash of the configuration problems that were last reported, and of the period in which that happened.
     pub(super) reported_problems: u16,
     /// The interval of the `@every` for which `MinuteTaken` was emitted.

@@ -11,8 +11,8 @@ use super::call::{Answer, Call, Outcome};
 use super::coordinator::Coordinator;
 use super::edits::Edit;
 use crate::model::{
-    ApiFailure, Class, CronJob, CronJobSelector, CronJobStatus, EventContent, FinishedRun, History, InvalidReason, Job,
-    NewJob, NotificationRoute, ObjectKey, RequestGroup, RunRecord, Uid, WallTime,
+    ApiFailure, Class, CronJob, CronJobSelector, CronJobStatus, EventContent, FinishedRun, Flavor, History,
+    InvalidReason, Job, NewJob, NotificationRoute, ObjectKey, RequestGroup, RunRecord, Uid, WallTime,
 };
 use crate::plan::{Calendar, CronJobObject};
 
@@ -126,6 +126,11 @@ pub(crate) enum ReconcileRequest {
     GetCronJob {
         key: ObjectKey,
     },
+    /// A CronJob that the annotation `after` names. It may belong to the other API.
+    GetUpstream {
+        flavor: Flavor,
+        key: ObjectKey,
+    },
     GetJob {
         key: ObjectKey,
     },
@@ -163,7 +168,7 @@ impl ReconcileRequest {
             }
             Self::DeleteJob { key, uid, .. } => Call::DeleteJob { key, uid },
             Self::PatchStatus { base, status, .. } => Call::PatchStatus { base, status },
-            Self::PatchHistory { .. } => return None,
+            Self::GetUpstream { .. } | Self::PatchHistory { .. } => return None,
         })
     }
 }

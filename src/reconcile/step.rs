@@ -52,6 +52,7 @@ mod requested;
 mod skips;
 mod status;
 mod upkeep;
+mod upstream_reads;
 
 use std::sync::Arc;
 

@@ -1,96 +1,98 @@
-//! The flags of `backfill` and `dismiss`, the commands that act on a range of past scheduled times. Their logic is in
-//! the `actions` module.
+//! `backfill`: its flags, and the backfill of one CronJob. The submodules handle several at once.
 
-use std::ops::RangeInclusive;
+mod cancel;
+mod chain;
+mod failed;
+mod wait;
+
+use std::collections::BTreeSet;
 
 use anyhow::ensure;
 use clap::Args;
 
 use super::change::{ChangeArgs, RequestArgs};
+use super::outstanding::{ChoiceArgs, PastRange, selection_group};
 use super::session::Session;
-use super::when::{Direction, When};
-use crate::actions::{self, Target};
+use super::when::When;
+use crate::actions::{self, BackfillOptions, Target};
 use crate::cli::terminal;
 use crate::client::Selection;
-use crate::model::WallTime;
 
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Examples:\n  cronjob-controller backfill report --from 2026-03-01 --to 2026-03-07 --dry-run\n  \
-                        cronjob-controller backfill report --failed --wait"
-)]
+#[command(after_help = "\
+Examples:
+  cronjob-controller backfill extract --from 2026-03-01 --to 2026-03-31 --with-dependents --dry-run
+  cronjob-controller backfill --failed -A --wait
+  cronjob-controller backfill extract --cancel")]
+#[command(mut_group("Targets", selection_group))]
 pub(in crate::cli) struct BackfillArgs {
-    /// Name of the CronJob.
-    #[arg(conflicts_with = "all_namespaces")]
-    name: String,
+    #[command(flatten)]
+    choice: ChoiceArgs,
     /// Start of the range: 2026-03-01, 'yesterday 02:00', 3d. Without --failed, times that have already run are included.
-    #[arg(long, value_name = "TIME", required_unless_present = "failed")]
+    #[arg(long, value_name = "TIME", required_unless_present_any = ["failed", "cancel"])]
     from: Option<When>,
     /// End of the range. A day is included whole.
     #[arg(long, value_name = "TIME", default_value = "now")]
     to: When,
-    /// Run only the outstanding times: those of a backfill, or of missed-runs: all, that have had no success.
+    /// Run only the outstanding times: those of a backfill, or of missed-runs: all, that have had no success. It takes
+    /// several CronJobs. With -l, --all or -A, it lists them and asks first.
     #[arg(long)]
     failed: bool,
+    /// Also backfill the CronJobs that follow through the annotation after, upstreams first.
+    #[arg(long)]
+    with_dependents: bool,
+    /// Withdraw the open backfills, and those of dependents that wait for them. Active Jobs go on.
+    #[arg(long, conflicts_with_all = ["from", "to", "failed", "with_dependents", "env", "force", "wait"])]
+    cancel: bool,
     #[command(flatten)]
     request: RequestArgs,
     #[command(flatten)]
     change: ChangeArgs,
 }
 
-#[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  cronjob-controller dismiss report --dry-run\n  \
-                        cronjob-controller dismiss report --from 2026-03-03 --to 2026-03-03")]
-pub(in crate::cli) struct DismissArgs {
-    /// Name of the CronJob.
-    #[arg(conflicts_with = "all_namespaces")]
-    name: String,
-    /// Start of the range: 2026-03-01, 'yesterday 02:00', 3d. Default: the oldest outstanding time.
-    #[arg(long, value_name = "TIME")]
-    from: Option<When>,
-    /// End of the range. A day is included whole.
-    #[arg(long, value_name = "TIME", default_value = "now")]
-    to: When,
-    #[command(flatten)]
-    change: ChangeArgs,
-}
-
-/// The range of `--from` and `--to` in the time zone of `target`. It ends no later than now.
-fn past_range(
-    session: &Session,
-    target: &Target<'_>,
-    from: Option<When>,
-    to: When,
-) -> anyhow::Result<RangeInclusive<WallTime>> {
-    let (now, zone) = (session.as_of.now, session.zone(&target.snapshot));
-    let start = from.map_or(WallTime::MIN_UTC, |from| from.period(now, zone, Direction::Past).0);
-    let end = to.period(now, zone, Direction::Past).1.min(now);
-    ensure!(start <= end, "--from must be in the past, and not after --to");
-    Ok(start..=end)
-}
-
 pub(super) async fn execute(args: BackfillArgs) -> anyhow::Result<()> {
-    let BackfillArgs { name, from, to, failed, request, change } = args;
-    let action = async |session: &Session, target: &mut Target<'_>| {
-        let (range, parameters) = (past_range(session, target, from, to)?, request.parameters());
-        let times = if failed {
-            actions::backfill_failed(target, range, &parameters).await?
-        } else {
-            actions::backfill(target, range, &parameters).await?
-        };
-        if times.is_empty() {
-            return Ok(());
-        }
-        let awaited = actions::Awaited::Backfill { times: &times, show: &|text| terminal::note(text) };
-        request.wait(session, actions::wait(target, awaited)).await
-    };
-    change.apply(Selection::Names(vec![name]), action).await
+    let BackfillArgs { choice, from, to, failed, with_dependents, cancel, request, change } = args;
+    let ((selection, question), range) = (choice.into_parts(), PastRange { from, to });
+    let is_one_name = matches!(&selection, Selection::Names(names) if names.len() == 1);
+    ensure!(failed || is_one_name, "only --failed takes several CronJobs; name one");
+    if is_one_name && !with_dependents && !cancel {
+        let action =
+            async |session: &Session, target: &mut Target<'_>| one(session, target, range, failed, &request).await;
+        return change.apply(selection, action).await;
+    }
+    let session = change.connect().await?;
+    if cancel {
+        cancel::execute(&session, &selection).await?;
+    } else if failed {
+        // The names may come from a notification, and one of the CronJobs may be gone by now.
+        let selection =
+            if let Selection::Names(names) = selection { Selection::EarlierNames(names) } else { selection };
+        failed::Repetition { selection, question, range, with_dependents }.execute(&session, &request).await?;
+    } else {
+        chain::execute(&session, &selection, range, &request).await?;
+    }
+    session.report.finish()
 }
 
-pub(super) async fn dismiss(DismissArgs { name, from, to, change }: DismissArgs) -> anyhow::Result<()> {
-    let action = async |session: &Session, target: &mut Target<'_>| {
-        let range = past_range(session, target, from, to)?;
-        actions::dismiss(target, range).await
+async fn one(
+    session: &Session,
+    target: &mut Target<'_>,
+    range: PastRange,
+    failed: bool,
+    request: &RequestArgs,
+) -> anyhow::Result<()> {
+    let range = range.of(session, &target.snapshot)?;
+    let options = BackfillOptions { parameters: request.parameters(), together: BTreeSet::new() };
+    let times = if failed {
+        actions::backfill_failed(target, range, &options).await?
+    } else {
+        let times = actions::check_backfill(target, &range, &options.parameters).await?;
+        actions::backfill(target, &times, &options).await?;
+        times
     };
-    change.apply(Selection::Names(vec![name]), action).await
+    if times.is_empty() {
+        return Ok(());
+    }
+    let awaited = actions::Awaited::Backfill { times: &times, show: &|text| terminal::note(text) };
+    request.wait(session, actions::wait(target, awaited)).await
 }

@@ -1,6 +1,7 @@
 //! `explain`: prints the health of one CronJob, what happened to one of its runs and why, and what to do about it. The
 //! `query` module builds the [`Explanation`]; this file formats it.
 
+use anyhow::Context;
 use clap::Args;
 
 use super::output::{self, Format, plain};
@@ -8,6 +9,7 @@ use super::session::CommonArgs;
 use super::when::{Direction, When};
 use crate::cli::connection::LeaseArg;
 use crate::cli::terminal::{self, TableCell};
+use crate::client::Selection;
 use crate::query::{Advice, Evidence, Explanation, Run, RunOutcome, RunSource, SharedSettings, text};
 
 #[derive(Debug, Args)]
@@ -32,7 +34,8 @@ pub(in crate::cli) struct ExplainArgs {
 
 pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let mut session = args.common.connect(None).await?;
-    let mut snapshot = session.snapshot(args.name).await?;
+    let snapshots = session.snapshots_for_repair(&Selection::Names(vec![args.name])).await?;
+    let mut snapshot = snapshots.into_iter().next().context("CronJob not found")?;
     session.check_leader(&args.lease, std::slice::from_mut(&mut snapshot)).await?;
     let SharedSettings { links, mask, .. } = session.settings(&args.lease).await;
     session.client.mask = mask;

@@ -3,11 +3,14 @@
 
 use anyhow::Context;
 use clap::Args;
+use tokio::sync::OnceCell;
 
+use crate::actions::Target;
 use crate::cli::connection::{Connection, LeaseArg, WriteArgs};
+use crate::cli::process::random_seed;
 use crate::cli::terminal::Terminal;
 use crate::cli::values::parse_zone;
-use crate::client::{Client, CommandReporter, CommandScope, Selection};
+use crate::client::{Client, CommandReporter, CommandScope, Leader, Selection};
 use crate::clock::Clock;
 use crate::query::{self, AsOf, CronJobSnapshot, Evidence, SharedSettings, text};
 use crate::schedule::Zone;
@@ -33,6 +36,10 @@ pub(super) struct Session {
     pub(super) as_of: AsOf,
     /// The value of `--time-zone`.
     time_zone: Option<Zone>,
+    /// What all [`Target`]s of the command share.
+    token: String,
+    has_no_lease: OnceCell<bool>,
+    leader: OnceCell<Option<Leader>>,
 }
 
 impl CommonArgs {
@@ -41,7 +48,9 @@ impl CommonArgs {
         let (client, scope) = self.connection.connect(write, &report).await?;
         let now = client.server_time(Clock::system().wall()).await?;
         let as_of = AsOf { now, local: self.default_time_zone };
-        Ok(Session { client, scope, report, as_of, time_zone: self.time_zone })
+        let (token, has_no_lease, leader) =
+            (format!("{:010x}", random_seed() & 0xff_ffff_ffff), OnceCell::new(), OnceCell::new());
+        Ok(Session { client, scope, report, as_of, time_zone: self.time_zone, token, has_no_lease, leader })
     }
 }
 
@@ -54,6 +63,22 @@ impl Session {
     /// Reads the selected CronJobs and their Jobs.
     pub(super) async fn snapshots(&self, selection: &Selection) -> anyhow::Result<Vec<CronJobSnapshot>> {
         query::read_snapshots(&self.client, &self.scope, selection, &self.report).await
+    }
+
+    /// Like [`Self::snapshots`], and lets those that have outstanding times find their dependents.
+    pub(super) async fn snapshots_for_repair(&self, selection: &Selection) -> anyhow::Result<Vec<CronJobSnapshot>> {
+        let has_outstanding = |snapshot: &CronJobSnapshot| !snapshot.outstanding(self.as_of).is_empty();
+        query::read_with_neighbours(&self.client, &self.scope, selection, has_outstanding, &self.report).await
+    }
+
+    /// Like [`Self::snapshots`], and lets each find its dependents.
+    pub(super) async fn snapshots_in_chains(&self, selection: &Selection) -> anyhow::Result<Vec<CronJobSnapshot>> {
+        query::read_with_neighbours(&self.client, &self.scope, selection, |_| true, &self.report).await
+    }
+
+    pub(super) fn target(&self, snapshot: CronJobSnapshot) -> Target<'_> {
+        let Self { client, report, as_of, token, has_no_lease, leader, .. } = self;
+        Target { client, report, snapshot, as_of: *as_of, token, has_no_lease, leader }
     }
 
     pub(super) async fn snapshot(&self, name: String) -> anyhow::Result<CronJobSnapshot> {

@@ -9,7 +9,8 @@ use clap::builder::NonEmptyStringValueParser;
 use futures::future::OptionFuture;
 use kube::core::subresource::LogParams;
 
-use super::change::{ChangeArgs, DoneLines, RequestArgs, apply_to};
+use super::batch::{DoneLines, apply_to};
+use super::change::{ChangeArgs, RequestArgs};
 use super::error_lines::ReadLogsArg;
 use super::failed::Choice;
 use super::logs::Printer;
@@ -86,7 +87,7 @@ pub(super) async fn execute(args: TriggerArgs) -> anyhow::Result<()> {
     let mut snapshots = if failed {
         Choice { selection, since, like, reads_logs: read_logs.is_on(true), lease }.confirmed(&mut session, yes).await?
     } else {
-        session.snapshots(&selection).await?
+        session.snapshots_for_repair(&selection).await?
     };
     ensure!(failed || !snapshots.is_empty(), "no CronJob in {} matches", session.scope);
     let is_single = snapshots.len() == 1;

@@ -48,6 +48,7 @@ impl Calls {
     fn ticket<'a>(&self, request: &ReconcileRequest, priority: &Priority, check: Option<Check<'a>>) -> Ticket<'a> {
         let (purpose, key, lane) = match request {
             ReconcileRequest::GetCronJob { key } => ("read CronJob", key, Lane::Read),
+            ReconcileRequest::GetUpstream { key, .. } => ("read upstream CronJob", key, Lane::Read),
             ReconcileRequest::GetJob { key } => ("read Job", key, Lane::Read),
             ReconcileRequest::CreateJob(new) => ("create Job", &new.cronjob.key, Lane::Create),
             ReconcileRequest::DeleteJob { key, .. } if priority.precedes_create => {
@@ -78,11 +79,12 @@ impl Calls {
         handover: &Handover,
     ) -> ReconcileResponse {
         use ResourceKind::{CronJobs, Jobs};
+        let flavor = if let ReconcileRequest::GetUpstream { flavor, .. } = request { *flavor } else { self.flavor };
         let objects = move |resource: fn(Flavor) -> ResourceKind| {
-            self.api.objects(resource(self.flavor), self.ticket(request, priority, check)).with_handover(handover)
+            self.api.objects(resource(flavor), self.ticket(request, priority, check)).with_handover(handover)
         };
         match request {
-            ReconcileRequest::GetCronJob { key } => {
+            ReconcileRequest::GetCronJob { key } | ReconcileRequest::GetUpstream { key, .. } => {
                 ReconcileResponse::CronJob(cronjob(objects(CronJobs).get(key).await))
             }
             ReconcileRequest::GetJob { key } => ReconcileResponse::Job(self.job(objects(Jobs).get(key).await)),

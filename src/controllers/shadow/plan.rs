@@ -192,9 +192,9 @@ impl Planner {
         read_from: ReadFrom,
     ) -> ReconcileResponse {
         match request {
-            ReconcileRequest::GetCronJob { .. } | ReconcileRequest::GetJob { .. } => {
-                self.read(request, job_cache, &mut plan.hints, read_from).await
-            }
+            ReconcileRequest::GetCronJob { .. }
+            | ReconcileRequest::GetUpstream { .. }
+            | ReconcileRequest::GetJob { .. } => self.read(request, job_cache, &mut plan.hints, read_from).await,
             ReconcileRequest::CreateJob(new) => {
                 let NewJob { cronjob, name, at, .. } = &**new;
                 let job = simulate_create(job_cache, wire(self.settings.flavor).api_version, cronjob, name, *at);

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::swings::Swings;
-use crate::model::{CauseKey, Flavor, Notification, ObjectKey, WallTime};
+use crate::model::{CauseKey, Flavor, Notification, ObjectKey, Repair, WallTime};
 use crate::notify::protocol::Alerts;
 
 /// The news of an outbreak with fewer CronJobs waits for no update.
@@ -79,6 +79,8 @@ pub(super) struct Member {
     /// The scheduled time of its earliest affected run, or the start of its lapse.
     pub(super) since: WallTime,
     pub(super) condition: Condition,
+    /// The command for its outstanding times, according to its latest notification.
+    pub(super) repair: Option<Repair>,
     /// Whether its lapse is unrepaired. Another problem may keep it broken for longer.
     pub(super) has_lapse: bool,
     pub(super) turn: MemberTurn,
@@ -129,7 +131,7 @@ impl Member {
 
     fn update(&mut self, condition: Condition, notification: &Notification, now: Instant) {
         (self.condition, self.notified, self.has_lapse) = (condition, now, notification.lapse.is_some());
-        self.all_clear = None;
+        (self.all_clear, self.repair) = (None, notification.repair.clone());
         if self.ids.len() == MAX_IDS {
             self.ids.remove(0);
         }
@@ -235,6 +237,7 @@ impl Outbreak {
             problem: problem.clone(),
             since,
             condition,
+            repair: None,
             has_lapse: false,
             turn: MemberTurn::Waiting(if is_reminder { Content::Reminder } else { Content::News }),
             ids,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::outbreak::{Condition, Member, MemberTurn, Outbreak, id_of};
+use super::repair::backfill_step;
 use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
 use crate::model::{CauseKey, Notification, NotificationKind, ObjectKey};
 use crate::notify::text::{self, MessageContext};
@@ -112,7 +113,8 @@ impl Report {
             parts.extend(evidence(&example.problem, context, output_bytes).map(Part::Needed));
             parts.extend(named("Latest", &new_problems));
         }
-        let incomplete = selected(&self.members, |member| member.condition == Condition::Incomplete);
+        parts.extend(backfill_step(&self.members).map(Part::Needed));
+        let incomplete = selected(&self.members, |it| it.condition == Condition::Incomplete && it.repair.is_none());
         if has_ending && !incomplete.is_empty() {
             parts.push(Part::Needed(outstanding_step(&incomplete)));
         }
@@ -165,9 +167,16 @@ impl Report {
 
     fn outcome(&self) -> String {
         let number = |condition| self.in_condition(condition).len();
-        let mut parts = vec![format!("*{} recovered*", count(number(Condition::Recovered)))];
+        let (recovered, incomplete) = (number(Condition::Recovered), number(Condition::Incomplete));
+        let run_again = if incomplete == 1 { "runs again" } else { "run again" };
+        let mut parts = Vec::new();
+        if recovered == 0 && incomplete > 0 {
+            parts.push(format!("*{} {run_again}*, with outstanding times", count(incomplete)));
+        } else {
+            parts.push(format!("*{} recovered*", count(recovered)));
+            parts.extend((incomplete > 0).then(|| format!("{incomplete} {run_again} with outstanding times")));
+        }
         for (cronjobs, words) in [
-            (number(Condition::Incomplete), "working again with outstanding times"),
             (number(Condition::Deleted), "deleted without recovering"),
             (number(Condition::Acknowledged) + self.still_suspended, "suspended or no longer watched"),
             (number(Condition::Broken), "still broken"),
@@ -196,8 +205,9 @@ impl Report {
         if !has_ending || self.has_several_causes || example.kind == NotificationKind::Stuck {
             return Some(format!("Next: {}", code_span(&format!("kubectl cron list {scope} --unhealthy"), 200)));
         }
-        let broken = selected(&self.members, |member| member.condition == Condition::Broken);
-        Some(rerun_step(&broken, &since(&self.members), max_bytes))
+        // A manual run does the work of no outstanding time.
+        let broken = selected(&self.members, |member| member.condition == Condition::Broken && member.repair.is_none());
+        (!broken.is_empty()).then(|| rerun_step(&broken, &since(&self.members), max_bytes))
     }
 }
 
@@ -319,7 +329,7 @@ fn rerun_step(broken: &[Selected], since: &str, max_bytes: usize) -> String {
     step(count)
 }
 
-/// Names the CronJobs that have outstanding times. `explain` knows whether it is safe to repeat those.
+/// Names the CronJobs whose outstanding times need a check, or have a run already. `explain` says which.
 fn outstanding_step(incomplete: &[Selected]) -> String {
     let explain =
         |it: &Selected| format!("kubectl cron explain {} -n {}{}", it.key.name, it.key.namespace, it.api_flag);

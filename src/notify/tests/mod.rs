@@ -166,6 +166,7 @@ impl Rig {
             may_check_in: true,
             is_incomplete: false,
             outstanding: None,
+            repair: None,
             labels: Vec::new(),
             kind,
             flavor: Flavor::Kubernetes,

@@ -364,7 +364,7 @@ async fn a_cronjob_with_outstanding_times_is_not_counted_as_recovered_until_they
     }
     sleep_secs(600).await;
     let (_, post) = posts(&rig).pop().unwrap();
-    assert!(post.contains("*2 CronJobs recovered*, 6 working again with outstanding times"), "{post}");
+    assert!(post.contains("*2 CronJobs recovered*, 6 run again with outstanding times"), "{post}");
     assert!(post.contains("run them: `kubectl cron explain sync-0 -n team-0; ") && !post.contains("NAME"), "{post}");
 
     (0..6).for_each(|index| _ = rig.send(&cronjob(index), 3, Recovered));

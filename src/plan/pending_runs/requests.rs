@@ -66,7 +66,11 @@ impl PendingRuns {
         most: usize,
         budget: &mut Budget,
     ) -> Result<Vec<WallTime>, Exhausted> {
-        let (from, to) = (from.resolve(self.zone()), to.resolve(self.zone()));
+        let (mut from, to) = (from.resolve(self.zone()), to.resolve(self.zone()));
+        if through.is_none() && self.times.interval_s().is_some() {
+            // The times of an `@every` are whole intervals away from its real runs.
+            from = self.first_time_from(from).unwrap_or(from);
+        }
         let exclude = self.policy.as_ref().map(|policy| policy.exclude.clone()).unwrap_or_default();
         let policy = Some(Arc::new(RunPolicy { exclude, ..RunPolicy::default() }));
         let pending_runs = Self { policy, last_run: through, created: Some(from), ..self.clone() };

@@ -67,6 +67,11 @@ impl Upstream {
         self.counts_periods(need) && self.oldest_outstanding(&self.plan.inputs(need)).is_some()
     }
 
+    /// The range of its times of which the run of `need` needs each. `None` if any later success will do.
+    pub(crate) fn inputs_of(&self, need: &Need) -> Option<RangeInclusive<WallTime>> {
+        self.counts_periods(need).then(|| self.plan.inputs(need))
+    }
+
     /// The newest scheduled time with a success. Manual runs do not count.
     fn succeeded_through(&self) -> Option<WallTime> {
         let history = self.plan.cronjob().history.get();

@@ -20,7 +20,7 @@ use crate::model::{
 };
 use crate::plan::{CALENDAR_LABEL, PREFIX, ProblemKind};
 use crate::query::runs::job_queue::queue_message;
-use crate::query::{Advice, Analysis, Explanation, Health, Run, RunBy, RunOutcome, RunSource, text};
+use crate::query::{Advice, Analysis, CronJobSnapshot, Explanation, Health, Run, RunBy, RunOutcome, RunSource, text};
 
 const WITHOUT_POLICIES: &str = " --without-policies";
 
@@ -338,11 +338,20 @@ impl Advisor<'_> {
         if run.outcome != RunOutcome::Waiting {
             return advice;
         }
+        let root = CronJobSnapshot { neighbours: self.analysis.snapshot.neighbours.clone(), ..root };
         let root = Analysis::new(&root, self.analysis.as_of(), self.analysis.evidence);
-        if let Some(at) = self.awaited_time(run, &root) {
-            // Earlier runs can be waiting too, for other times of the upstream.
-            advice.extend(self.for_outstanding_upstreams());
-            advice.push(Advisor { analysis: &root }.for_awaited_run(at));
+        let Some(at) = self.awaited_time(run, &root) else { return advice };
+        // Earlier runs can be waiting too, for other times of the upstream.
+        let repair = self.analysis.chain_repair();
+        let includes_upstream = !repair.upstreams.is_empty() || !repair.doubts.is_empty();
+        if includes_upstream {
+            advice.extend(self.for_outstanding());
+        }
+        let root = Advisor { analysis: &root };
+        if !root.needs_repair_for(at) {
+            advice.push(root.for_awaited_run(at));
+        } else if !includes_upstream {
+            advice.extend(root.for_repair_as_upstream());
         }
         advice
     }

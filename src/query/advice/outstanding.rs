@@ -1,11 +1,10 @@
 //! Advice on the outstanding times of a CronJob, and on those of its upstreams.
 
 use super::{Advisor, advise, suggest};
-use crate::model::{ALL_TIME, WallTime};
+use crate::model::WallTime;
 use crate::plan::Prospect;
+use crate::query::runs::repair::ChainRepair;
 use crate::query::{Advice, Analysis, Run, text};
-use std::collections::BTreeSet;
-use std::sync::Arc;
 
 impl Advisor<'_> {
     /// For an `explained` run that has failed or was missed, and whose time was wanted.
@@ -28,70 +27,70 @@ impl Advisor<'_> {
         )))
     }
 
-    /// How the outstanding times get their runs. What their upstreams lack comes first.
+    /// How the outstanding times get their runs, together with those of the upstreams that this CronJob waits for.
     pub(super) fn for_outstanding(&self) -> Vec<Advice> {
-        let Some(set) = self.analysis.reported_outstanding() else {
-            let has_backfill = self.analysis.cronjob.open_requests().any(|request| request.range.is_some());
-            return if has_backfill { self.for_outstanding_upstreams() } else { Vec::new() };
-        };
-        let mut advice = self.for_outstanding_upstreams();
-        let mut own = if let Some(repetition) = self.for_repetition() {
-            repetition
-        } else if set.listed().is_empty() {
-            advise("Backfill those that you need with --from and --to. Then clear them all with the command dismiss.")
-        } else {
-            advise("Start no other run. Each of the listed times has one that is active or has yet to start.")
-        };
-        own.text = format!("{}. {}", text::outstanding(set, self.analysis.zone), own.text);
-        advice.push(own);
+        let (repair, set) = (self.analysis.chain_repair(), self.analysis.reported_outstanding());
+        let mut advice = self.for_repair(&repair);
+        let Some(set) = set else { return advice };
+        let summary = text::outstanding(set, self.analysis.zone);
+        if self.analysis.oldest_to_repeat().is_none() {
+            let next = if set.listed().is_empty() {
+                "Backfill those that you need with --from and --to. Then clear them all with the command dismiss."
+            } else {
+                "Each of the listed times has a run that is active or has yet to start, so they need no other."
+            };
+            advice.push(advise(format!("{summary}. {next}")));
+        } else if let Some(first) = advice.first_mut() {
+            first.text = format!("{summary}. {}", first.text);
+        }
         advice
     }
 
-    /// For the outstanding times that nothing is going to start. Returns `None` if there are none.
-    fn for_repetition(&self) -> Option<Advice> {
-        let prospects = self.analysis.plan.prospects(self.analysis.history());
-        self.analysis.outstanding.times().find(|at| prospects.of(*at).is_none())?;
-        if let Some(at) = self.analysis.time_that_may_be_done(ALL_TIME) {
-            return Some(advise(format!(
-                "{}. Check that before you repeat anything, and give up such a time with the command dismiss, --from and \
-                 --to.",
-                self.analysis.describe_doubt(at)
+    /// The command of `repair`, and after it what needs a decision by the user.
+    fn for_repair(&self, repair: &ChainRepair) -> Vec<Advice> {
+        let (key, mut advice) = (&self.analysis.cronjob.key, Vec::new());
+        if let Some(command) = &repair.command {
+            let lack = match &repair.upstreams[..] {
+                [] => String::new(),
+                [name] => format!("This CronJob needs an outstanding time of the upstream {name}. "),
+                [root, ..] => format!("This CronJob needs outstanding times of its upstreams, beginning with {root}. "),
+            };
+            let times = if command.includes_dependents() {
+                "the outstanding times of the whole chain"
+            } else if self.analysis.outstanding.count() == 1 {
+                "it"
+            } else {
+                "them"
+            };
+            advice.push(suggest(
+                format!("{lack}To run {times} once the cause is fixed"),
+                command.arguments(&key.namespace),
+            ));
+            advice.push(advise("The command dismiss gives up a time that needs no run."));
+        }
+        for (name, doubt) in &repair.doubts {
+            let place = if *name == key.name { String::new() } else { format!("The upstream {name} needs a check. ") };
+            advice.push(advise(format!(
+                "{place}{doubt}. Check that before you repeat anything, and give up such a time with the command \
+                 dismiss, --from and --to."
             )));
         }
-        let them = if self.analysis.outstanding.count() == 1 { "it" } else { "them" };
-        let text = format!("The command dismiss gives {them} up. To run {them} once the cause is fixed");
-        Some(suggest(text, self.analysis.backfill_failed()))
+        advice
     }
 
-    /// [`Self::for_repetition`], as a CronJob that runs after this one shows it.
-    fn for_repetition_as_upstream(&self) -> Option<Advice> {
-        let (name, mut advice) = (&self.analysis.cronjob.key.name, self.for_repetition()?);
-        let times = if self.analysis.outstanding.count() == 1 { "an outstanding time" } else { "outstanding times" };
-        advice.text = format!("The upstream {name} has {times} that this CronJob needs. {}", advice.text);
-        Some(advice)
+    /// Whether only a repair or a dismissal can release the runs that wait for this CronJob's time `at`.
+    pub(super) fn needs_repair_for(&self, at: WallTime) -> bool {
+        let Analysis { plan, outstanding, .. } = self.analysis;
+        self.analysis.needs_every_time()
+            && outstanding.contains(at)
+            && plan.prospects(self.analysis.history()).of(at).is_none()
     }
 
-    /// For the upstreams whose outstanding times this CronJob waits for, the furthest first.
-    pub(super) fn for_outstanding_upstreams(&self) -> Vec<Advice> {
-        self.for_unvisited_upstreams(&mut BTreeSet::from([self.analysis.cronjob.key.name.clone()]))
-    }
-
-    fn for_unvisited_upstreams(&self, visited: &mut BTreeSet<Arc<str>>) -> Vec<Advice> {
-        let mut advice = Vec::new();
-        let Some(neighbours) = self.analysis.snapshot.neighbours.as_deref() else { return advice };
-        if self.analysis.snapshot.after().is_empty() {
-            return advice;
-        }
-        let times = self.analysis.times_without_success();
-        for name in self.analysis.snapshot.after() {
-            let Some(snapshot) = self.analysis.snapshot.upstream(neighbours, name) else { continue };
-            let lacks_input = self.analysis.lacks_input(&times, &snapshot.as_upstream(self.analysis.as_of()));
-            if lacks_input && visited.insert(name.clone()) {
-                let upstream = Analysis::new(&snapshot, self.analysis.as_of(), self.analysis.evidence);
-                let upstream = Advisor { analysis: &upstream };
-                advice.extend(upstream.for_unvisited_upstreams(visited));
-                advice.extend(upstream.for_repetition_as_upstream());
-            }
+    /// The repair of this CronJob, as one that waits for it shows it.
+    pub(super) fn for_repair_as_upstream(&self) -> Vec<Advice> {
+        let mut advice = self.for_outstanding();
+        if let Some(first) = advice.first_mut() {
+            first.text = format!("For the upstream {}: {}", self.analysis.cronjob.key.name, first.text);
         }
         advice
     }
@@ -107,15 +106,12 @@ impl Advisor<'_> {
                 let time = text::time(at, self.analysis.zone);
                 advise(format!("Start no other run. A success of {name} for {time} releases this one."))
             }
-            None => match self.for_repetition_as_upstream() {
-                Some(repetition) if self.analysis.outstanding.contains(at) => repetition,
-                _ if self.analysis.outstanding.may_contain(at) => {
-                    advise(format!("Backfill that time of {name}, and then dismiss its times that are not listed."))
-                }
-                _ => advise(format!(
-                    "Once that is fixed, the next successful scheduled run of {name} releases this one."
-                )),
-            },
+            None if self.analysis.outstanding.may_contain(at) => {
+                advise(format!("Backfill that time of {name}, and then dismiss its times that are not listed."))
+            }
+            None => {
+                advise(format!("Once that is fixed, the next successful scheduled run of {name} releases this one."))
+            }
         }
     }
 }

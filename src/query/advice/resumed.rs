@@ -7,7 +7,7 @@ use chrono::TimeDelta;
 use super::Advisor;
 use super::steps::Steps;
 use crate::model::{Remainder, WallTime, minute_of};
-use crate::plan::Budget;
+use crate::plan::{Budget, Prospect, RequestKind};
 use crate::query::{Analysis, AsOf, CronJobRecord, CronJobSnapshot, Evidence, RunBy, RunOutcome};
 
 /// The scheduled runs that are due. There are several only under `missed-runs: all`.
@@ -53,6 +53,22 @@ impl CronJobSnapshot {
         }
         let Remainder { first, last, count } = Remainder::joined(times.unlisted, Remainder::of(&times.listed))?;
         Some(TooOld { first, last, count, is_estimate: times.unlisted.is_some() })
+    }
+
+    /// Those of `times` that have a run which is active or will start, also once the CronJob is resumed.
+    pub(crate) fn times_with_other_run(&self, as_of: AsOf, times: &[WallTime]) -> Vec<(WallTime, Prospect)> {
+        let plan = self.plan(as_of);
+        let (prospects, outstanding) = (plan.prospects(plan.cronjob().history.get()), plan.outstanding());
+        let due = self.due_after_resume(as_of);
+        let other_run = |at: WallTime| match prospects.of(at) {
+            Some(Prospect::Active) => Some(Prospect::Active),
+            _ if due.as_ref().is_some_and(|due| (due.first..=due.last).contains(&at)) => Some(Prospect::Scheduled),
+            // Such a time is too old for the schedule.
+            Some(Prospect::Scheduled) => prospects.request_for(at, RequestKind::Run).map(Prospect::Backfill),
+            Some(Prospect::Repetition(_)) if !outstanding.contains(at) => None,
+            prospect => prospect,
+        };
+        times.iter().filter_map(|&at| Some((at, other_run(at)?))).collect()
     }
 
     /// The runs that are due once every kind of pause has ended.

@@ -44,10 +44,20 @@ pub(crate) async fn read_snapshots(
     selection: &Selection,
     report: &dyn CommandReporter,
 ) -> anyhow::Result<Vec<CronJobSnapshot>> {
+    read_with_neighbours(client, scope, selection, |_| false, report).await
+}
+
+/// Like [`read_snapshots`], but also reads the namespace of each CronJob whose dependents are needed.
+pub(crate) async fn read_with_neighbours(
+    client: &Client,
+    scope: &CommandScope,
+    selection: &Selection,
+    needs_dependents: impl Fn(&CronJobSnapshot) -> bool,
+    report: &dyn CommandReporter,
+) -> anyhow::Result<Vec<CronJobSnapshot>> {
     let snapshots = read_selected(client, scope, selection, report).await?;
-    let coordinated = snapshots.iter().filter(|snapshot| snapshot.is_coordinated());
-    let namespaces: BTreeSet<_> =
-        coordinated.map(|snapshot| Some(snapshot.cronjob.key.namespace.to_string())).collect();
+    let related = snapshots.iter().filter(|snapshot| snapshot.is_coordinated() || needs_dependents(snapshot));
+    let namespaces: BTreeSet<_> = related.map(|snapshot| Some(snapshot.cronjob.key.namespace.to_string())).collect();
     if namespaces.is_empty() {
         return Ok(snapshots);
     }

@@ -30,7 +30,7 @@ pub(crate) struct CronJobSnapshot {
     pub(crate) calendar: Option<Arc<Calendar>>,
     /// What the controller's Lease shows, or `None` if it was not read.
     pub(crate) leader: Option<Leader>,
-    /// The other CronJobs of its namespace, if it [needs them](Self::is_coordinated) and they could be read.
+    /// The other CronJobs of its namespace, if they were read.
     pub(crate) neighbours: Option<Arc<dyn Neighbours>>,
 }
 
@@ -168,7 +168,7 @@ impl<'a> Analysis<'a> {
         }
         // A summary shows only the newest skip, so only that one gets its root cause here.
         if let Some(index) = analysis.recorded.iter().position(|run| run.outcome == RunOutcome::Skipped)
-            && snapshot.neighbours.is_some()
+            && snapshot.is_coordinated()
         {
             analysis.recorded[index] = analysis.with_root_cause(analysis.recorded[index].clone());
         }

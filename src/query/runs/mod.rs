@@ -5,6 +5,7 @@
 
 pub(super) mod analysis;
 pub(super) mod calendar;
+pub(super) mod chains;
 pub(super) mod evidence;
 pub(super) mod forecast;
 pub(super) mod inferred;
@@ -15,6 +16,7 @@ pub(super) mod outstanding;
 pub(super) mod past;
 pub(super) mod problem;
 pub(crate) mod recorded;
+pub(super) mod repair;
 pub(super) mod rerun;
 pub(super) mod selection;
 pub(super) mod summary;

@@ -14,6 +14,9 @@ use crate::query::{CronJobSnapshot, RunBy};
 pub(crate) trait Neighbours: Debug + Send + Sync {
     fn find(&self, flavor: Flavor, key: &ObjectKey) -> Option<CronJobSnapshot>;
 
+    /// The CronJobs whose annotation `after` has the name of `upstream`, which may mean a CronJob of either API.
+    fn naming(&self, upstream: &ObjectKey) -> Vec<CronJobSnapshot>;
+
     /// Whether all CronJobs are known, so that one that cannot be found does not exist.
     fn is_complete(&self) -> bool;
 
@@ -45,6 +48,8 @@ pub(crate) struct Holder {
 #[derive(Debug)]
 pub(crate) struct NamespaceSnapshot {
     snapshots: BTreeMap<(ObjectKey, Flavor), CronJobSnapshot>,
+    /// For each name in an annotation `after`, the CronJobs that have it there.
+    dependents: BTreeMap<ObjectKey, Vec<(ObjectKey, Flavor)>>,
     pools: BTreeMap<ObjectKey, PoolState>,
     is_complete: bool,
 }
@@ -56,22 +61,14 @@ impl NamespaceSnapshot {
         for snapshot in snapshots {
             by_key.insert((snapshot.cronjob.key.clone(), snapshot.cronjob.flavor), snapshot);
         }
-        let pools = pools_of(&by_key);
-        Arc::new(Self { snapshots: by_key, pools, is_complete })
-    }
-
-    /// The CronJobs that run after `upstream`.
-    pub(crate) fn dependents<'a>(&'a self, upstream: &'a CronJobSnapshot) -> impl Iterator<Item = &'a CronJobSnapshot> {
-        self.snapshots.values().filter(move |snapshot| self.runs_after(snapshot, upstream))
-    }
-
-    fn runs_after(&self, dependent: &CronJobSnapshot, upstream: &CronJobSnapshot) -> bool {
-        let key = &upstream.cronjob.key;
-        if dependent.cronjob.key.namespace != key.namespace || !dependent.after().contains(&key.name) {
-            return false;
+        let mut dependents: BTreeMap<ObjectKey, Vec<_>> = BTreeMap::new();
+        for (id, snapshot) in &by_key {
+            for name in snapshot.after() {
+                dependents.entry(snapshot.sibling(name)).or_default().push(id.clone());
+            }
         }
-        // The name may refer to a CronJob of the other API.
-        dependent.upstream(self, &key.name).is_some_and(|found| found.cronjob.uid == upstream.cronjob.uid)
+        let pools = pools_of(&by_key);
+        Arc::new(Self { snapshots: by_key, dependents, pools, is_complete })
     }
 }
 
@@ -101,6 +98,10 @@ impl Neighbours for NamespaceSnapshot {
         self.snapshots.get(&(key.clone(), flavor)).cloned()
     }
 
+    fn naming(&self, upstream: &ObjectKey) -> Vec<CronJobSnapshot> {
+        self.dependents.get(upstream).into_iter().flatten().filter_map(|id| self.snapshots.get(id)).cloned().collect()
+    }
+
     fn is_complete(&self) -> bool {
         self.is_complete
     }
@@ -126,9 +127,25 @@ impl PoolState {
 }
 
 impl CronJobSnapshot {
-    /// Lets it find its upstreams and its pool in `namespace`.
+    /// Lets it find its upstreams, its dependents and its pool in `namespace`.
     pub(crate) fn among(self, namespace: &Arc<NamespaceSnapshot>) -> Self {
-        Self { neighbours: self.is_coordinated().then(|| namespace.clone() as _), ..self }
+        Self { neighbours: Some(namespace.clone()), ..self }
+    }
+
+    /// Its upstreams, as far as they are known. They have the same neighbours.
+    pub(crate) fn upstreams(&self) -> Vec<Self> {
+        let Some(neighbours) = self.neighbours.as_deref() else { return Vec::new() };
+        let upstreams = self.after().iter().filter_map(|name| self.upstream(neighbours, name));
+        upstreams.map(|upstream| Self { neighbours: self.neighbours.clone(), ..upstream }).collect()
+    }
+
+    /// The CronJobs that run after it, as far as they are known. They have the same neighbours.
+    pub(crate) fn dependents(&self) -> Vec<Self> {
+        let Some(neighbours) = self.neighbours.as_deref() else { return Vec::new() };
+        let is_meant = |found: Self| found.cronjob.uid == self.cronjob.uid;
+        let mut dependents = neighbours.naming(&self.cronjob.key);
+        dependents.retain(|dependent| dependent.upstream(neighbours, &self.cronjob.key.name).is_some_and(is_meant));
+        dependents.into_iter().map(|dependent| Self { neighbours: self.neighbours.clone(), ..dependent }).collect()
     }
 
     /// Whether it has `pool` or `after`, and its controller may apply them.

@@ -7,7 +7,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use super::analysis::Analysis;
-use crate::model::{ALL_TIME, MAX_LISTED, Outstanding, StoredHistory, WallTime};
+use crate::model::{MAX_LISTED, Outstanding, StoredHistory, WallTime};
 use crate::plan::{Budget, RequestKind, RunRequest, Upstream};
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Run, RunBy, RunOutcome, RunSource, text};
 
@@ -36,6 +36,11 @@ impl Serialize for OutstandingTimes {
 }
 
 impl CronJobSnapshot {
+    /// The outstanding times. They are not reported while another controller is in charge.
+    pub(crate) fn outstanding(&self, as_of: AsOf) -> Outstanding {
+        if self.cronjob.controller == RunBy::Ours { self.plan(as_of).outstanding() } else { Outstanding::default() }
+    }
+
     /// A warning if `backfill --failed` for `range` would repeat work that may be done.
     pub(crate) fn warning_of_done_work(&self, as_of: AsOf, range: RangeInclusive<WallTime>) -> Option<String> {
         let evidence = Evidence::default();
@@ -57,18 +62,6 @@ impl Analysis<'_> {
     /// The outstanding times, if there are any. They are not reported while another controller is in charge.
     pub(crate) fn reported_outstanding(&self) -> Option<&Outstanding> {
         (self.is_ours() && !self.outstanding.is_empty()).then_some(&self.outstanding)
-    }
-
-    /// The arguments of the command that runs the outstanding times.
-    pub(in crate::query) fn backfill_failed(&self) -> String {
-        self.command("backfill") + " --failed"
-    }
-
-    /// The command that a notification names for the outstanding times. If repeating them needs thought, `explain`
-    /// says why.
-    pub(crate) fn next_for_outstanding(&self) -> String {
-        let can_be_repeated = !self.outstanding.listed().is_empty() && self.time_that_may_be_done(ALL_TIME).is_none();
-        if can_be_repeated { self.backfill_failed() } else { self.command("explain") }
     }
 
     /// The run of the newest outstanding time from `from` to `to`. Use it if that time has no recorded run.

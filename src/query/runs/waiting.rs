@@ -15,7 +15,7 @@ use crate::plan::{Budget, RequestKind, Upstream, UpstreamObstacle, upstream_apis
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Health, Neighbours, PoolState, Run, RunOutcome, text};
 
 /// How many upstreams are followed.
-const LONGEST_CHAIN: usize = 100;
+pub(super) const LONGEST_CHAIN: usize = 100;
 /// How many upstreams or Jobs a message names.
 const NAMED: usize = 3;
 /// How long a run may wait for a later run of its upstream, if the one that it needs does not exist.
@@ -196,7 +196,9 @@ impl Analysis<'_> {
 
     /// Adds what the other CronJobs show about a run that waits or has waited for them.
     pub(in crate::query) fn with_root_cause(&self, mut run: Run) -> Run {
-        let Some(neighbours) = self.snapshot.neighbours.as_deref() else { return run };
+        let Some(neighbours) = self.snapshot.neighbours.as_deref().filter(|_| self.snapshot.is_coordinated()) else {
+            return run;
+        };
         let name = &self.cronjob.key.name;
         if waits_for_slot(&run) {
             if let Some(Root { text, problem, .. }) = self.snapshot.pool_wait(neighbours) {

@@ -77,9 +77,10 @@ fn only_a_run_for_the_same_time_makes_up_for_one_time_of_a_backfill() {
     let first = backfilled("first", "03:00", "failed");
     let manual = json!({"at": at("08:20"), "request": "again", "job": "again", "result": "succeeded"});
     let others = Case::ours().history(json!([first, backfilled("first", "04:00", "succeeded"), manual]));
-    let expected = "1 scheduled time is outstanding: 2026-03-02T03:00:00Z. The command dismiss gives it up. To run it \
-        once the cause is fixed: backfill c -n n --failed";
-    assert_eq!(advice(&others, "08:50", "03:00").last().unwrap(), expected);
+    let expected = "1 scheduled time is outstanding: 2026-03-02T03:00:00Z. To run it once the cause is fixed: \
+        backfill c -n n --failed";
+    let dismissal = "The command dismiss gives up a time that needs no run.";
+    assert_eq!(advice(&others, "08:50", "03:00").last_chunk().unwrap(), &[expected, dismissal]);
 
     let mut second = backfilled("second", "03:00", "succeeded");
     second["delay"] = 20_100.into();

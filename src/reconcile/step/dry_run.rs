@@ -93,7 +93,9 @@ impl DryRun<'_> {
         let (mut write, mut response) = (UpstreamWrite::Nothing, None);
         while let Some(request) = reconcile.next_request(response.take()) {
             response = Some(match request {
-                ReconcileRequest::GetCronJob { .. } => ReconcileResponse::CronJob(Ok(self.cronjob.clone())),
+                ReconcileRequest::GetCronJob { .. } | ReconcileRequest::GetUpstream { .. } => {
+                    ReconcileResponse::CronJob(Ok(self.cronjob.clone()))
+                }
                 ReconcileRequest::GetJob { key } => ReconcileResponse::Job(self.get(&key).ok_or_else(not_found)),
                 ReconcileRequest::CreateJob(new) => {
                     let key = ObjectKey::new(self.cronjob.key.namespace.clone(), &*new.name);

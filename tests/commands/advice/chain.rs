@@ -9,7 +9,7 @@ use super::user::User;
 use crate::dashboard::served::assert_shows;
 
 const TIMES: [&str; 5] = ["07:50:00", "07:55:00", "08:00:00", "08:05:00", "08:10:00"];
-const REPAIR_ETL: &str = "backfill etl -n default --failed";
+const REPAIR_ETL: &str = "backfill etl -n default --failed --with-dependents";
 const REPAIR_REPORT: &str = "backfill report -n default --failed";
 
 /// `etl` fails for the `bad_times`.
@@ -41,7 +41,7 @@ async fn assert_complete_and_in_order(mut user: User) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_upstream_is_repaired_first_and_both_commands_can_be_pasted_at_once() {
+async fn the_repairs_of_the_chain_and_of_the_dependent_can_be_pasted_at_once() {
     let mut user = start(&["07:55:00"]).await;
     user.cluster.pass_until("07:59:00").await;
     assert_eq!(user.advised_changes("report").await, [REPAIR_ETL]);
@@ -50,11 +50,10 @@ async fn the_upstream_is_repaired_first_and_both_commands_can_be_pasted_at_once(
     assert_eq!(user.cluster.successes_of("report").len(), 4, "the later reports go on");
     assert_shows(&user.expect(0, "explain report").await, &["Incomplete", "outstanding: 2026-03-02T07:55:00Z"]);
     for arguments in ["report", "report --at 07:55"] {
-        assert_eq!(user.advised_changes(arguments).await, [REPAIR_ETL, REPAIR_REPORT]);
+        assert_eq!(user.advised_changes(arguments).await, [REPAIR_ETL]);
     }
     user.cluster.set_bad_times("etl", &[]).await;
-    let outputs = user.run_at_once(&[REPAIR_ETL, REPAIR_REPORT]).await;
-    assert_shows(&outputs[1], &["Each run waits until etl has succeeded for the times that it needs"]);
+    user.run_at_once(&[REPAIR_ETL, REPAIR_REPORT]).await;
     assert_complete_and_in_order(user).await;
 }
 
@@ -64,9 +63,10 @@ async fn the_backfill_of_the_dependent_waits_until_the_paused_upstream_is_repair
     user.cluster.pass_until("08:13:00").await;
     user.expect(0, "pause etl").await;
     user.cluster.set_bad_times("etl", &[]).await;
-    assert_eq!(user.advised_changes("report").await, [REPAIR_ETL, REPAIR_REPORT]);
+    assert_eq!(user.advised_changes("report").await, [REPAIR_ETL]);
 
-    user.expect(0, REPAIR_REPORT).await;
+    let output = user.expect(0, REPAIR_REPORT).await;
+    assert_shows(&output, &["Each run waits until etl has succeeded for the times that it needs"]);
     user.cluster.pass_until("08:18:00").await;
     assert_eq!(user.advised_changes("report").await, [REPAIR_ETL]);
     user.expect(0, REPAIR_ETL).await;

@@ -240,8 +240,15 @@ impl Cluster {
     }
 
     pub(super) fn annotations(&self) -> Value {
-        let cronjob = self.sandbox.get(find("batch", "v1", "cronjobs").unwrap(), "default", "task").unwrap();
-        cronjob["metadata"]["annotations"].clone()
+        self.cronjob("task")["metadata"]["annotations"].take()
+    }
+
+    pub(super) fn cronjob(&self, name: &str) -> Value {
+        self.sandbox.get(find("batch", "v1", "cronjobs").unwrap(), "default", name).unwrap()
+    }
+
+    pub(super) fn sandbox(&self) -> &Sandbox {
+        &self.sandbox
     }
 
     async fn send(&self, method: Method, path: &str, body: Value) -> Result<Value, Value> {
@@ -249,7 +256,11 @@ impl Cluster {
     }
 
     pub(super) async fn patch(&self, patch: Value) {
-        self.send(Method::PATCH, &format!("{CRONJOBS}/task"), patch).await.unwrap();
+        self.patch_cronjob("task", patch).await;
+    }
+
+    pub(super) async fn patch_cronjob(&self, name: &str, patch: Value) {
+        self.send(Method::PATCH, &format!("{CRONJOBS}/{name}"), patch).await.unwrap();
     }
 
     /// Lets the new Jobs of `cronjob` fail for these scheduled `times` only.

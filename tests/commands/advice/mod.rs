@@ -9,6 +9,7 @@ mod chain;
 mod cluster;
 mod outstanding;
 mod periods;
+mod pipelines;
 mod rows;
 mod user;
 mod variables;

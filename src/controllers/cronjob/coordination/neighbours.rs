@@ -21,7 +21,7 @@ struct CachedNeighbours {
 }
 
 impl Shared {
-    /// `None` for a CronJob that has no upstreams and waits for no slot.
+    /// `None` for a CronJob that has no upstreams and no outstanding times, and waits for no slot.
     pub(in crate::controllers::cronjob) fn neighbours(&self, cronjob: &CronJobObject) -> Option<Arc<dyn Neighbours>> {
         let waits = cronjob
             .history
@@ -35,7 +35,8 @@ impl Shared {
             .filter(|_| waits)
             .map(|pool| ObjectKey::new(cronjob.key.namespace.clone(), pool.name.clone()));
         let pool = key.and_then(|key| Some((key.clone(), self.table.pool_state(&key)?)));
-        let is_needed = pool.is_some() || !cronjob.policy().after.is_empty();
+        let has_outstanding = cronjob.history.get().log.outstanding.as_ref().is_some_and(|set| !set.is_empty());
+        let is_needed = pool.is_some() || !cronjob.policy().after.is_empty() || has_outstanding;
         is_needed.then(|| {
             Arc::new(CachedNeighbours {
                 table: self.table.clone(),
@@ -79,6 +80,11 @@ impl Neighbours for CachedNeighbours {
         let (jobs, controller) = (api.jobs.children(&cronjob.uid), if is_ours { RunBy::Ours } else { RunBy::Other });
         let cronjob = Arc::new(CronJobRecord::of(flavor, cronjob, controller));
         Some(CronJobSnapshot { cronjob, jobs: Some(jobs), calendar: None, leader: None, neighbours: None })
+    }
+
+    fn naming(&self, upstream: &ObjectKey) -> Vec<CronJobSnapshot> {
+        let dependents = Vec::from_iter(self.table.lock().chains.dependents(upstream));
+        dependents.iter().filter_map(|id| self.find(id.flavor, &id.key)).collect()
     }
 
     fn is_complete(&self) -> bool {

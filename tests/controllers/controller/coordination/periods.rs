@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cronjob_controller::sandbox::call::Verb;
-use cronjob_controller::sandbox::faults::{Action, Fault};
+use cronjob_controller::sandbox::faults::{Action, Fault, Hold, Release};
 use serde_json::json;
 
 use super::{Crowd, HOURLY};
@@ -368,5 +368,38 @@ async fn an_excluded_time_is_not_outstanding_because_the_upstream_has_a_run_for_
     crowd.until("08:40:00").await;
     assert_eq!((crowd.starts_of("report"), crowd.has_outstanding("report")), (vec![], false));
     assert!(crowd.message("report", "RunSkipped").contains("it is excluded for CronJob etl"));
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_waits_for_a_request_of_its_upstream_that_the_cache_lacks() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add_with("etl", APIS[1].cronjob(DAILY, "10m", json!({})), json!({})).await;
+    crowd.add("report", DAILY, "1m", json!({"after": "etl"})).await;
+    crowd.until("08:10:00").await;
+    crowd.sandbox.hold_cache(APIS[1].cronjobs(), Hold { until: Release::Told, lists: true });
+    let request = json!({"cronjob-controller.dev/run.day": "2026-02-02T02:00..2026-02-02T02:00"});
+    for (api, name) in [(APIS[1], "etl"), (APIS[0], "report")] {
+        crowd.patch(api.cronjobs(), "default", name, &json!({"metadata": {"annotations": request}})).await;
+    }
+    crowd.until("08:11:00").await;
+    assert_eq!(crowd.order(), "");
+    crowd.sandbox.heal();
+    crowd.until("08:30:00").await;
+    assert_eq!(crowd.order(), "etl report");
+    crowd.assert_follows(1, 0);
+    crowd.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upstream_that_cannot_be_read_holds_the_backfill_but_no_scheduled_run() {
+    let crowd = pair(APIS[0], "all").await;
+    crowd.sandbox.faults().install(Fault::refuse(500, None).on(Verb::Get).name("etl"));
+    crowd.annotate("report", json!({"run.day": "2026-02-02T02:00..2026-02-02T02:00"})).await;
+    crowd.until("08:30:00").await;
+    assert_eq!(crowd.starts_of("report"), [10]);
+    crowd.sandbox.heal();
+    crowd.until("08:55:00").await;
+    assert_eq!(crowd.starts_of("report").len(), 2);
     crowd.end().await;
 }

@@ -1,0 +1,79 @@
+//! `backfill --cancel`: withdraws the open backfills of one CronJob, and those of its dependents that wait for them.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, ensure};
+
+use super::wait::Times;
+use crate::actions;
+use crate::cli::cron::batch::{Batch, DoneLines};
+use crate::cli::cron::outstanding::warn_of_unknown_dependents;
+use crate::cli::cron::session::Session;
+use crate::client::Selection;
+use crate::model::Uid;
+use crate::plan::RunRequest;
+use crate::query::{CronJobSnapshot, levels, with_descendants};
+
+pub(super) async fn execute(session: &Session, selection: &Selection) -> anyhow::Result<()> {
+    let root = session.snapshots_in_chains(selection).await?.pop().context("CronJob not found")?;
+    if root.open_backfills().is_empty() {
+        session.target(root).announce("has no open backfill");
+        return Ok(());
+    }
+    warn_of_unknown_dependents(session, std::slice::from_ref(&root));
+    let (members, requests) = affected_backfills(session, root);
+    let (batch, mut withdrawn) = (Batch::new(session, members.len(), DoneLines::Hidden), Vec::new());
+    let mut has_failed = false;
+    // A dependent's backfill that stayed would start without its input.
+    for level in levels(members).into_iter().rev() {
+        let results = batch.run(level, async |target| {
+            let requests = &requests[&target.snapshot.cronjob.uid];
+            actions::withdraw(target, requests).await
+        });
+        for (snapshot, result) in results.await? {
+            has_failed |= result.is_none();
+            withdrawn.extend(result.map(|()| snapshot));
+        }
+        if has_failed {
+            break;
+        }
+    }
+    // In this order the commands can be pasted.
+    for snapshot in withdrawn.into_iter().rev() {
+        let target = session.target(snapshot);
+        for request in &requests[&target.snapshot.cronjob.uid] {
+            actions::announce_withdrawal(&target, request);
+        }
+    }
+    ensure!(!has_failed, "not all backfills were withdrawn; repeat the command");
+    Ok(())
+}
+
+/// The CronJobs that have backfills to withdraw, and those backfills.
+fn affected_backfills(
+    session: &Session,
+    root: CronJobSnapshot,
+) -> (Vec<CronJobSnapshot>, BTreeMap<Uid, Vec<RunRequest>>) {
+    let (as_of, root_uid) = (session.as_of, root.cronjob.uid.clone());
+    let (mut members, mut affected, mut unstarted) = (Vec::new(), BTreeMap::new(), Times::new());
+    for snapshot in levels(with_descendants(vec![root])).into_iter().flatten() {
+        let (uid, upstreams) = (snapshot.cronjob.uid.clone(), snapshot.upstreams());
+        let waits = |request: &RunRequest| {
+            upstreams.iter().any(|upstream| {
+                let inputs = unstarted.get(&upstream.cronjob.uid);
+                inputs.is_some_and(|inputs| snapshot.backfill_needs(as_of, request, upstream, inputs))
+            })
+        };
+        let mut requests = snapshot.open_backfills();
+        requests.retain(|request| uid == root_uid || waits(request));
+        if requests.is_empty() {
+            continue;
+        }
+        let mut times = Vec::from_iter(requests.iter().flat_map(|request| snapshot.times_left(as_of, request)));
+        times.sort_unstable();
+        unstarted.insert(uid.clone(), times);
+        affected.insert(uid, requests);
+        members.push(snapshot);
+    }
+    (members, affected)
+}

@@ -1,0 +1,92 @@
+//! `backfill --from … --with-dependents`: backfills a range of one CronJob, and the times of its dependents that need it.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use anyhow::{Context, bail, ensure};
+
+use super::wait::{self, Times};
+use crate::actions::{self, BackfillOptions};
+use crate::cli::cron::batch::{Batch, DoneLines};
+use crate::cli::cron::change::RequestArgs;
+use crate::cli::cron::outstanding::{PastRange, warn_of_unknown_dependents};
+use crate::cli::cron::session::Session;
+use crate::client::Selection;
+use crate::model::{Uid, WallTime};
+use crate::query::{CronJobSnapshot, levels, with_descendants};
+
+const NOTHING_REQUESTED: &str = "nothing was requested, because not all CronJobs of the chain can be backfilled";
+
+pub(super) async fn execute(
+    session: &Session,
+    selection: &Selection,
+    range: PastRange,
+    request: &RequestArgs,
+) -> anyhow::Result<()> {
+    let root = session.snapshots_in_chains(selection).await?.pop().context("CronJob not found")?;
+    ensure!(root.neighbours.is_some(), "--with-dependents: cannot list the CronJobs of the namespace");
+    warn_of_unknown_dependents(session, std::slice::from_ref(&root));
+    let range = range.of(session, &root)?;
+    let (members, ranges) = ranges_of_chain(session, root, range).context(NOTHING_REQUESTED)?;
+    let options = BackfillOptions { parameters: request.parameters(), together: ranges.keys().cloned().collect() };
+
+    let batch = Batch::new(session, members.len(), DoneLines::Hidden);
+    let results = batch.run(members, async |target| {
+        let range = &ranges[&target.snapshot.cronjob.uid];
+        actions::check_backfill(target, range, &options.parameters).await
+    });
+    let (mut checked, mut times) = (Vec::new(), Times::new());
+    for (snapshot, result) in results.await? {
+        times.insert(snapshot.cronjob.uid.clone(), result.context(NOTHING_REQUESTED)?);
+        checked.push(snapshot);
+    }
+
+    let mut requested = Vec::new();
+    for level in levels(checked) {
+        let results = batch.run(level, async |target| {
+            let times = &times[&target.snapshot.cronjob.uid];
+            actions::backfill(target, times, &options).await
+        });
+        for (snapshot, result) in results.await? {
+            // The next level would run without its input.
+            result.context("only the backfills above were requested; withdraw them with --cancel, and start again")?;
+            requested.push(snapshot);
+        }
+    }
+    request.wait(session, wait::for_all(session, requested, Vec::new(), &times)).await
+}
+
+/// The CronJobs to backfill and their ranges, if `root` gets `range`.
+fn ranges_of_chain(
+    session: &Session,
+    root: CronJobSnapshot,
+    range: RangeInclusive<WallTime>,
+) -> anyhow::Result<(Vec<CronJobSnapshot>, BTreeMap<Uid, RangeInclusive<WallTime>>)> {
+    let root_uid = root.cronjob.uid.clone();
+    let (mut members, mut ranges, mut times) = (Vec::new(), BTreeMap::new(), Times::new());
+    for snapshot in levels(with_descendants(vec![root])).into_iter().flatten() {
+        let (uid, target) = (snapshot.cronjob.uid.clone(), session.target(snapshot));
+        if let Some(error) = target.snapshot.plan(session.as_of).pending_runs().err() {
+            bail!("{}: {}", target.snapshot.cronjob, error.in_field());
+        }
+        let upstreams = target.snapshot.upstreams();
+        let inputs = Vec::from_iter(upstreams.iter().filter_map(|it| times.get(&it.cronjob.uid)).flatten().copied());
+        let own_range =
+            if uid == root_uid { Some(range.clone()) } else { target.snapshot.range_following(session.as_of, &inputs) };
+        let own_times = match &own_range {
+            Some(range) => {
+                actions::times_to_backfill(&target, range).with_context(|| target.snapshot.cronjob.to_string())?
+            }
+            None => Vec::new(),
+        };
+        match own_range.filter(|_| uid == root_uid || !own_times.is_empty()) {
+            Some(range) => {
+                ranges.insert(uid.clone(), range);
+                times.insert(uid, own_times);
+                members.push(target.snapshot);
+            }
+            None => target.announce("has no past time that needs the backfilled ones"),
+        }
+    }
+    Ok((members, ranges))
+}

@@ -1,0 +1,102 @@
+//! `backfill --failed` for several CronJobs.
+
+use std::collections::BTreeSet;
+
+use anyhow::ensure;
+
+use super::wait::{self, Times};
+use crate::actions::{self, BackfillOptions};
+use crate::cli::cron::batch::{Batch, DoneLines, count};
+use crate::cli::cron::change::RequestArgs;
+use crate::cli::cron::outstanding::{PastRange, Question, list_times, warn_of_unknown_dependents};
+use crate::cli::cron::session::Session;
+use crate::cli::terminal;
+use crate::client::{CommandReporter, Selection};
+use crate::query::{CronJobSnapshot, levels, with_descendants};
+
+pub(super) struct Repetition {
+    pub(super) selection: Selection,
+    pub(super) question: Question,
+    pub(super) range: PastRange,
+    pub(super) with_dependents: bool,
+}
+
+/// The CronJobs that the command has found.
+#[derive(Default)]
+struct Found {
+    chosen: Vec<CronJobSnapshot>,
+    /// Those whose outstanding times get no request.
+    left_out: Vec<CronJobSnapshot>,
+    times: Times,
+}
+
+impl Repetition {
+    pub(super) async fn execute(&self, session: &Session, request: &RequestArgs) -> anyhow::Result<()> {
+        let Found { chosen, mut left_out, times } = self.find(session).await?;
+        let doubtful = left_out.len();
+        if chosen.is_empty() {
+            terminal::note(format!("No CronJob in {} has outstanding times to run.", session.scope));
+        } else if !self.has_names() {
+            let question = format!("Run the outstanding times of {}?", count(chosen.len()));
+            self.question.ask(session, &question, "nothing was started")?;
+        }
+        let together = chosen.iter().map(|snapshot| snapshot.cronjob.uid.clone()).collect();
+        let options = BackfillOptions { parameters: request.parameters(), together };
+        let (batch, mut requested) = (Batch::new(session, chosen.len(), DoneLines::Hidden), Vec::new());
+        for level in levels(chosen) {
+            let results = batch.run(level, async |target| {
+                let range = self.range.of(session, &target.snapshot)?;
+                actions::backfill_failed(target, range, &options).await
+            });
+            for (snapshot, result) in results.await? {
+                if result.is_some() { requested.push(snapshot) } else { left_out.push(snapshot) }
+            }
+        }
+        let end = async {
+            wait::for_all(session, requested, left_out, &times).await?;
+            ensure!(doubtful == 0, "the times of {} stay outstanding, because they were left out", count(doubtful));
+            Ok(())
+        };
+        request.wait(session, end).await
+    }
+
+    fn has_names(&self) -> bool {
+        matches!(self.selection, Selection::EarlierNames(_))
+    }
+
+    /// Chooses the named CronJobs, and the others that have outstanding times. Lists them if the user will be asked.
+    async fn find(&self, session: &Session) -> anyhow::Result<Found> {
+        let mut snapshots = if self.with_dependents {
+            session.snapshots_in_chains(&self.selection).await?
+        } else {
+            session.snapshots(&self.selection).await?
+        };
+        let named = snapshots.iter().filter(|_| self.has_names());
+        let named = BTreeSet::from_iter(named.map(|snapshot| snapshot.cronjob.uid.clone()));
+        if self.with_dependents {
+            warn_of_unknown_dependents(session, &snapshots);
+            snapshots = with_descendants(snapshots);
+        }
+        let mut found = Found::default();
+        for snapshot in session.client.progress.count("Checking CronJobs", snapshots.into_iter()) {
+            let (outstanding, uid) = (self.range.outstanding(session, &snapshot)?, snapshot.cronjob.uid.clone());
+            let is_named = named.contains(&uid);
+            if outstanding.is_empty() && !is_named {
+                continue;
+            }
+            found.times.insert(uid, outstanding.times().collect());
+            let doubt = snapshot.warning_of_done_work(session.as_of, self.range.of(session, &snapshot)?);
+            if let Some(doubt) = doubt.filter(|_| !is_named) {
+                let explain = session.client.invocation.own(&format!("explain {}", snapshot.cronjob.arguments()));
+                session.report.warning(format!("{} is left out: {doubt}; see `{explain}`", snapshot.cronjob));
+                found.left_out.push(snapshot);
+                continue;
+            }
+            if !self.has_names() {
+                list_times(session, &snapshot, &outstanding);
+            }
+            found.chosen.push(snapshot);
+        }
+        Ok(found)
+    }
+}

@@ -1,0 +1,92 @@
+//! Finds the one command that runs the outstanding times of a CronJob, and those of the upstreams that it waits for.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::analysis::Analysis;
+use super::waiting::LONGEST_CHAIN;
+use crate::model::{ALL_TIME, Repair, Uid, WallTime};
+use crate::query::{AsOf, CronJobSnapshot, Evidence};
+
+/// What a CronJob and the chain above it need.
+#[derive(Default)]
+pub(in crate::query) struct ChainRepair {
+    /// `None` if nothing is to be repeated, or nothing without a check by the user.
+    pub(in crate::query) command: Option<Repair>,
+    /// The upstreams with outstanding times that the command runs, the furthest first.
+    pub(in crate::query) upstreams: Vec<Arc<str>>,
+    /// The CronJobs that it leaves out, each with a sentence about a run that may have done its work.
+    pub(in crate::query) doubts: Vec<(Arc<str>, String)>,
+    /// For each visited CronJob, whether its dependents are repaired together with it.
+    visited: BTreeMap<Uid, bool>,
+}
+
+impl ChainRepair {
+    /// Returns whether the CronJob of `analysis`, or one that it waits for, needs a repair.
+    fn visit(&mut self, analysis: &Analysis<'_>) -> bool {
+        let (cronjob, is_upstream) = (&analysis.snapshot.cronjob, !self.visited.is_empty());
+        self.visited.insert(cronjob.uid.clone(), false);
+        let follows_repair = self.visit_upstreams(analysis);
+        let oldest = analysis.oldest_to_repeat();
+        if let Some(at) = analysis.time_that_may_be_done(ALL_TIME).filter(|_| oldest.is_some()) {
+            self.doubts.push((cronjob.key.name.clone(), analysis.describe_doubt(at)));
+        } else if let Some(oldest) = oldest {
+            if !follows_repair {
+                let has_dependents = !analysis.snapshot.dependents().is_empty();
+                let root =
+                    Repair::of(cronjob.key.name.clone(), cronjob.flavor, cronjob.api_flag(), has_dependents, oldest);
+                self.command = Some(self.command.take().into_iter().fold(root, Repair::joined));
+            }
+            if let Some(command) = &mut self.command {
+                command.oldest = command.oldest.min(oldest);
+                self.upstreams.extend(is_upstream.then(|| cronjob.key.name.clone()));
+            }
+        }
+        let needs_repair = follows_repair || oldest.is_some();
+        self.visited.insert(cronjob.uid.clone(), needs_repair);
+        needs_repair
+    }
+
+    fn visit_upstreams(&mut self, analysis: &Analysis<'_>) -> bool {
+        let upstreams = analysis.snapshot.upstreams();
+        if upstreams.is_empty() || self.visited.len() > LONGEST_CHAIN {
+            return false;
+        }
+        let (times, as_of) = (analysis.times_without_success(), analysis.as_of());
+        let mut needs_repair = false;
+        for upstream in upstreams.iter().filter(|upstream| analysis.lacks_input(&times, &upstream.as_upstream(as_of))) {
+            needs_repair |= match self.visited.get(&upstream.cronjob.uid) {
+                Some(&needs_repair) => needs_repair,
+                None => self.visit(&Analysis::new(upstream, as_of, analysis.evidence)),
+            };
+        }
+        needs_repair
+    }
+}
+
+impl CronJobSnapshot {
+    /// See [`Analysis::repair`].
+    pub(crate) fn repair(&self, as_of: AsOf) -> Option<Repair> {
+        Analysis::new(self, as_of, &Evidence::default()).repair()
+    }
+}
+
+impl Analysis<'_> {
+    /// The oldest outstanding time that nothing is going to start.
+    pub(in crate::query) fn oldest_to_repeat(&self) -> Option<WallTime> {
+        let prospects = self.plan.prospects(self.history());
+        self.reported_outstanding()?.times().find(|at| prospects.of(*at).is_none())
+    }
+
+    pub(in crate::query) fn chain_repair(&self) -> ChainRepair {
+        let mut repair = ChainRepair::default();
+        repair.visit(self);
+        repair
+    }
+
+    /// The command that a notification names for the outstanding times. If there is none, `explain` says why.
+    pub(crate) fn repair(&self) -> Option<Repair> {
+        self.reported_outstanding()?;
+        self.chain_repair().command
+    }
+}
