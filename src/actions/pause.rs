@@ -3,40 +3,89 @@
 //! A CronJob can be paused in three ways: by `spec.suspend`, by the `pause-until` annotation, and by this project's
 //! controller after repeated failures. Only the first works with the built-in controller.
 
+use std::sync::Arc;
+
 use anyhow::ensure;
 use serde_json::{Value, json};
 
 use super::managers::ChangedCronJob;
 use super::target::{Target, annotation};
-use crate::api::wire;
+use crate::api::{encode_pause_note, wire};
 use crate::client::{CommandScope, FieldOwners, FieldPath, Suspect, find_leader, is_created_by_built_in, is_readopted};
-use crate::model::{Adoption, StoredHistory, WallTime};
+use crate::model::{Adoption, PAUSE_UNTIL_NOTE_ANNOTATION, Pause, SUSPEND_NOTE_ANNOTATION, StoredHistory, WallTime};
 use crate::plan::PREFIX;
-use crate::query::{CronJobRecord, DueRuns, TooOld, text};
+use crate::query::{CronJobRecord, CurrentPause, DueRuns, TooOld, text};
 
 const PAUSE_UNTIL: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/pause-until"]);
 const RESUME: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/resume"]);
 /// The fields that [`resume`] changes.
 pub(crate) const RESUMED_FIELDS: [FieldPath; 3] = [FieldPath::SUSPEND, PAUSE_UNTIL, RESUME];
 
-/// Sets `spec.suspend` to true.
-pub(crate) async fn suspend(target: &mut Target<'_>) -> anyhow::Result<()> {
-    if target.snapshot.cronjob.spec.suspend {
-        target.announce("is already suspended");
-        return Ok(());
+/// The flags of `pause`.
+pub(crate) struct PauseOptions {
+    /// Whether the user gave this CronJob's name, rather than a selector or `--all`. Only then does the command change
+    /// an existing suspension or a longer pause.
+    pub(crate) is_named: bool,
+    pub(crate) reason: Option<Arc<str>>,
+}
+
+impl PauseOptions {
+    /// A pause that this command begins.
+    fn new_pause(&self, target: &Target<'_>) -> Pause {
+        let (since, by) = (Some(target.as_of.now), Some((*target.client.field_manager).into()));
+        Pause { since, by, reason: self.reason.clone(), is_by_selector: false }
     }
-    let object = target.refresh().await?;
-    patch_pause_fields(target, object, &json!({"spec": {"suspend": true}}), "ends the pause").await?;
+}
+
+/// Adds the note about `pause` to a merge `patch`, or the removal of that note.
+fn set_note(patch: &mut Value, key: &str, pause: Option<&Pause>) {
+    patch["metadata"]["annotations"][key] = pause.map(encode_pause_note).into();
+}
+
+fn end_suspension(patch: &mut Value) {
+    patch["spec"]["suspend"] = false.into();
+    set_note(patch, SUSPEND_NOTE_ANNOTATION, None);
+}
+
+/// Sets `spec.suspend` to true.
+pub(crate) async fn suspend(target: &mut Target<'_>, options: &PauseOptions) -> anyhow::Result<()> {
+    if !target.snapshot.cronjob.spec.suspend {
+        target.refresh().await?;
+    }
+    if target.snapshot.cronjob.spec.suspend {
+        return amend_suspension(target, options).await;
+    }
+    let pause = Pause { is_by_selector: !options.is_named, ..options.new_pause(target) };
+    let (object, mut patch) = (target.cronjob().json(), json!({"spec": {"suspend": true}}));
+    set_note(&mut patch, SUSPEND_NOTE_ANNOTATION, Some(&pause));
+    patch_pause_fields(target, object, &patch, "ends the pause").await?;
     target.announce("suspended until you resume it");
     warn_of_remaining_runs(target);
     Ok(())
 }
 
+/// Naming a suspended CronJob sets its reason, and makes the suspension outlast `resume --all`.
+async fn amend_suspension(target: &mut Target<'_>, options: &PauseOptions) -> anyhow::Result<()> {
+    let old = target.cronjob().pause.as_deref().cloned().unwrap_or_default();
+    let new = Pause { reason: options.reason.clone().or(old.reason.clone()), is_by_selector: false, ..old.clone() };
+    if !options.is_named || new == old {
+        target.announce("is already suspended");
+        return Ok(());
+    }
+    let mut patch = Value::Null;
+    set_note(&mut patch, SUSPEND_NOTE_ANNOTATION, Some(&new));
+    target.patch(patch).await?;
+    let change = if old.is_by_selector { "now only a resume by name ends that" } else { "the reason is changed" };
+    target.announce(&format!("is already suspended; {change}"));
+    Ok(())
+}
+
 /// Sets the `pause-until` annotation, which makes the controller skip the runs before `until`.
-///
-/// `is_named` is true if the user gave this CronJob's name, rather than a selector or `--all`. Only then does the pause
-/// replace an existing suspension or a longer pause.
-pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime, is_named: bool) -> anyhow::Result<()> {
+pub(crate) async fn pause_until(
+    target: &mut Target<'_>,
+    until: WallTime,
+    options: &PauseOptions,
+) -> anyhow::Result<()> {
     let zone = target.snapshot.zone(target.as_of);
     let shown = text::time(until, zone);
     ensure!(until > target.as_of.now, "--until: {shown} has passed");
@@ -45,14 +94,19 @@ pub(crate) async fn pause_until(target: &mut Target<'_>, until: WallTime, is_nam
     let longer = longer.map(|old| format!("paused until {}", text::time(old, zone)));
     let before = cronjob.spec.suspend.then(|| "suspended".to_owned()).or(longer);
     target.require_controller("Without --until, pause works with any controller").await?;
-    if let Some(before) = before.as_ref().filter(|_| !is_named) {
+    if let Some(before) = before.as_ref().filter(|_| !options.is_named) {
         target.announce(&format!("stays {before}; name it to change that"));
         return Ok(());
     }
     let mut patch = annotation("pause-until", Some(&text::timestamp(until, zone)));
+    let mut pause = options.new_pause(target);
+    if let Some(CurrentPause { origin, .. }) = target.snapshot.current_pause(target.as_of) {
+        (pause.since, pause.reason) = (origin.since.or(pause.since), pause.reason.or(origin.reason));
+    }
+    set_note(&mut patch, PAUSE_UNTIL_NOTE_ANNOTATION, Some(&pause));
     if cronjob.spec.suspend {
         // The suspension ends in the same patch that begins the pause, so that no missed run can start in between.
-        patch["spec"]["suspend"] = false.into();
+        end_suspension(&mut patch);
     }
     let object = target.refresh().await?;
     warn_of_release(target, &object).await;
@@ -82,26 +136,68 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<ChangedCro
     }
     if object["metadata"]["annotations"][&until].is_string() {
         patch["metadata"]["annotations"][&until] = Value::Null;
+        set_note(&mut patch, PAUSE_UNTIL_NOTE_ANNOTATION, None);
         warn_of_restored_pause(target, &object);
     }
     if cronjob.spec.suspend {
-        patch["spec"]["suspend"] = false.into();
+        end_suspension(&mut patch);
     }
     if patch.is_null() {
         target.announce(&format!("is not paused{}", next_run(target)));
     } else {
         patch_pause_fields(target, object, &patch, "pauses it again").await?;
-        target.announce(&format!("resumed{}", next_run(target)));
-        // This uses the patch's response. In any later version, a controller may already have started the run.
-        if let Some(due_runs) = target.snapshot.due_after_resume(target.as_of) {
-            warn_of_due_runs(target, &due_runs);
-        }
-        if let Some(times) = target.snapshot.too_old_after_resume(target.as_of) {
-            warn_of_old_times(target, &times);
-        }
+        announce_resumption(target);
     }
+    Ok(changed(target))
+}
+
+/// What `resume` with a selector has done to one CronJob.
+pub(crate) enum Resumption {
+    /// No pause is left. The caller must restore the managers of [`RESUMED_FIELDS`].
+    Complete(ChangedCronJob),
+    /// Its suspension has ended, and another kind of pause goes on. The caller must restore the managers of
+    /// `spec.suspend`.
+    Partial(ChangedCronJob),
+    /// It stays paused.
+    Left,
+}
+
+/// Ends the suspension if `pause --all` or `pause -l` has made it, and no other pause.
+pub(crate) async fn resume_selected(target: &mut Target<'_>) -> anyhow::Result<Resumption> {
+    let (object, cronjob) = (target.refresh().await?, target.cronjob());
+    let has_other_pause = target.snapshot.paused_until(target.as_of).is_some() || cronjob.is_paused_after_failures();
+    if !cronjob.spec.suspend && !has_other_pause {
+        target.announce(&format!("is not paused{}", next_run(target)));
+        return Ok(Resumption::Complete(changed(target)));
+    }
+    if !cronjob.spec.suspend || !cronjob.pause.as_ref().is_some_and(|pause| pause.is_by_selector) {
+        return Ok(Resumption::Left);
+    }
+    let mut patch = Value::Null;
+    end_suspension(&mut patch);
+    patch_pause_fields(target, object, &patch, "pauses it again").await?;
+    if has_other_pause {
+        target.announce("is no longer suspended, but still paused");
+        return Ok(Resumption::Partial(changed(target)));
+    }
+    announce_resumption(target);
+    Ok(Resumption::Complete(changed(target)))
+}
+
+/// Call it right after the patch. In any later version, a controller may already have started the run.
+fn announce_resumption(target: &Target<'_>) {
+    target.announce(&format!("resumed{}", next_run(target)));
+    if let Some(due_runs) = target.snapshot.due_after_resume(target.as_of) {
+        warn_of_due_runs(target, &due_runs);
+    }
+    if let Some(times) = target.snapshot.too_old_after_resume(target.as_of) {
+        warn_of_old_times(target, &times);
+    }
+}
+
+fn changed(target: &Target<'_>) -> ChangedCronJob {
     let jobs = target.snapshot.jobs.iter().flatten().map(|job| job.job.clone()).collect();
-    Ok(ChangedCronJob { cronjob: CronJobRecord::clone(&target.snapshot.cronjob), jobs })
+    ChangedCronJob { cronjob: CronJobRecord::clone(&target.snapshot.cronjob), jobs }
 }
 
 fn warn_of_due_runs(target: &Target<'_>, due: &DueRuns) {

@@ -13,6 +13,7 @@ use super::authorship::Authorship;
 use super::decode::{DecodeError, Time, decode, field_error};
 use super::history::decode_history;
 use super::meta::Meta;
+use super::pause::{PauseField, decode_pause};
 use crate::model::{
     Adoption, CronJob, CronJobSpec, CronJobStatus, HISTORY_ANNOTATION, JobController, JobTemplate, MANAGED_LABEL,
     METRICS_LABEL, OBSERVED_LABEL, ObjectKey, ObjectReference, Policy, Uid,
@@ -69,7 +70,14 @@ pub(crate) fn decode_labelled_cronjob(text: &str, labels: &[(Arc<str>, String)])
     }
     let job_spec = JobSpec::of(&cronjob.spec.template);
     let label_value = |key| metadata.label(key).filter(|value| !value.is_empty());
+    let has_pause_until = policy.as_ref().is_some_and(|policy| policy.pause_until.is_some());
+    let pause_field = if cronjob.spec.suspend {
+        Some(PauseField::Suspend)
+    } else {
+        has_pause_until.then_some(PauseField::PauseUntil)
+    };
     Ok(CronJobObject {
+        pause: pause_field.map(|field| Arc::new(decode_pause(text, field, metadata.annotation(field.note_key())))),
         adoption,
         alert_labels: labels.iter().filter_map(|(name, key)| Some((name.clone(), label_value(key)?.into()))).collect(),
         // MultiKueue sets `spec.managedBy` itself, and rejects a Job that has another value.

@@ -11,7 +11,7 @@ use chrono::TimeDelta;
 use serde::{Deserialize, Serialize};
 
 use super::decode::Time;
-use crate::model::{Announcement, Health, IncidentCondition, NotificationKind, RunKey, SuccessClock};
+use crate::model::{Announcement, Health, IncidentCondition, NotificationKind, Reminders, RunKey, SuccessClock};
 
 /// A notification in `unsent`. It is an array of the kind, the run's scheduled time, the number of
 /// consecutive failures and, for a manual run or a backfill, the id of the request.
@@ -48,6 +48,16 @@ pub(super) struct WireClock {
     owed: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     paused: Option<u32>,
+}
+
+/// The field `reminders`. [`Reminders`] documents its parts.
+#[derive(Serialize, Deserialize)]
+pub(super) struct WireReminders {
+    since: Time,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    first: Option<Time>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    second: bool,
 }
 
 /// The field `problem` or `behind`: one of the two conditions of the incident.
@@ -136,6 +146,21 @@ impl WireClock {
 
     pub(super) fn into_model(self) -> SuccessClock {
         SuccessClock { after: self.after.0, owed: self.owed.map(|time| time.0), paused_s: self.paused.unwrap_or(0) }
+    }
+}
+
+impl WireReminders {
+    pub(super) fn of(reminders: &Reminders) -> Self {
+        let Reminders { suspended_at, first_sent_at, has_sent_second } = *reminders;
+        Self { since: Time(suspended_at), first: first_sent_at.map(Time), second: has_sent_second }
+    }
+
+    pub(super) fn into_model(self) -> Reminders {
+        Reminders {
+            suspended_at: self.since.0,
+            first_sent_at: self.first.map(|time| time.0),
+            has_sent_second: self.second,
+        }
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct CronJobRecord {
     pub(crate) controller: RunBy,
     /// The field manager that owns `spec.suspend`, if it is true.
     pub(crate) suspended_by: Option<String>,
-    /// When that manager last wrote, which is no earlier than the suspension.
+    /// A time at which it was already true.
     pub(crate) suspended_at: Option<WallTime>,
     /// When a manager of any field of the spec last wrote.
     pub(crate) spec_written_at: Option<WallTime>,
@@ -90,17 +90,12 @@ impl CronJobRecord {
         let managers =
             serde_json::from_str(text).map(|parsed: Managed<'_>| parsed.metadata.managed_fields).unwrap_or_default();
         let controller = controller(&object, &managers);
-        let owns_suspend = |manager: &Manager<'_>| {
-            serde_json::from_str(manager.fields_v1.get())
-                .is_ok_and(|fields: Value| fields["f:spec"]["f:suspend"].is_object())
-        };
         let written_by_us =
             managers.iter().filter(|entry| entry.manager == FIELD_MANAGER).filter_map(|entry| entry.time).max();
         let spec_managers = managers.iter().filter(|entry| entry.fields_v1.get().contains(r#""f:spec""#));
         let spec_written_at = spec_managers.filter_map(|entry| entry.time).max();
-        let suspender = managers.into_iter().find(|entry| object.spec.suspend && owns_suspend(entry));
-        let suspended_at = suspender.as_ref().and_then(|manager| manager.time);
-        let suspended_by = suspender.map(|manager| manager.manager);
+        let suspension = object.pause.as_deref().filter(|_| object.spec.suspend).cloned().unwrap_or_default();
+        let (suspended_at, suspended_by) = (suspension.since, suspension.by.as_deref().map(str::to_owned));
         Ok(Self { suspended_by, suspended_at, spec_written_at, written_by_us, ..Self::of(flavor, object, controller) })
     }
 

@@ -19,7 +19,7 @@ use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::job::JobPanel;
 use super::trend::{Durations, Figure, caption, figures, series};
 use crate::model::{ObjectKey, WallTime};
-use crate::query::{CronJobSnapshot, CronJobSummary, Explanation, Run, RunBy, text};
+use crate::query::{CronJobSnapshot, CronJobSummary, CurrentPause, Explanation, Run, RunBy, text};
 
 const NEXT_RUNS: usize = 5;
 const MAX_RUNS: usize = 200;
@@ -144,12 +144,12 @@ pub(super) async fn page(
         omitted_runs: omitted.len(),
         next: snapshot.starts(as_of).take(NEXT_RUNS).collect(),
         outstanding_times: outstanding.take(MAX_LISTED_TIMES).collect(),
-        facts: facts(&snapshot, &explanation.cron_job),
+        facts: facts(&snapshot, &explanation.cron_job, as_of.now),
     };
     respond(StatusCode::OK, &page)
 }
 
-fn facts(snapshot: &CronJobSnapshot, summary: &CronJobSummary) -> Vec<(&'static str, String)> {
+fn facts(snapshot: &CronJobSnapshot, summary: &CronJobSummary, now: WallTime) -> Vec<(&'static str, String)> {
     let spec = &snapshot.cronjob.spec;
     let controller = match summary.controller {
         _ if summary.observed => "another controller, observed".to_owned(),
@@ -161,6 +161,11 @@ fn facts(snapshot: &CronJobSnapshot, summary: &CronJobSummary) -> Vec<(&'static 
         ("Concurrency", format!("{:?}", spec.policy)),
         ("Starting deadline", spec.starting_deadline_s.map_or_else(|| "none".to_owned(), text::duration)),
     ];
+    if let Some(CurrentPause { origin, .. }) = &summary.pause {
+        facts.extend(origin.since.map(|since| ("Paused", text::relative(since, now))));
+        facts.extend(origin.by.as_ref().map(|by| ("Paused by", by.to_string())));
+        facts.extend(origin.reason.as_ref().map(|reason| ("Reason for the pause", reason.to_string())));
+    }
     facts.extend(snapshot.cronjob.calendar().map(|key| ("Calendar", key.name.to_string())));
     facts.extend([("Controller", controller), ("API", summary.api_version.to_owned())]);
     facts

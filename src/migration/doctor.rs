@@ -18,6 +18,7 @@ use super::permissions::NeededPermissions;
 use super::receivers::{Receivers, check_deliveries, check_heartbeat, check_receivers};
 use super::rejections::check_rejections;
 use super::second_controller::check_second_controller;
+use super::suspensions::list_old_suspensions;
 use super::watchdog::check_watchdog;
 use super::{Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection, Workload};
 use crate::api::rfc3339;
@@ -25,7 +26,7 @@ use crate::client::{Leader, RunBy, read_calendars};
 use crate::controllers::managed_by;
 use crate::model::{Adoption, Lapse, OBSERVED_LABEL, RUN_FINALIZER, StoredHistory, WallTime};
 use crate::plan::CronJobObject;
-use crate::query::{CronJobSnapshot, NamespaceSnapshot, text};
+use crate::query::{AsOf, CronJobSnapshot, NamespaceSnapshot, text};
 use crate::reconcile::finalizer::owner_of;
 use crate::reconcile::unrecorded::unlisted_job_warning;
 use crate::schedule::Zone;
@@ -87,6 +88,7 @@ pub(crate) async fn check_installation(
     check_bursts(&cronjobs, &jobs, read_at, report);
     check_active_lists(&cronjobs, &jobs, read_at, report);
     check_zones(&cronjobs, default_time_zone, report);
+    list_old_suspensions(client, &cronjobs, AsOf { now: read_at, local: default_time_zone }, report);
     for pod in scope.pods_held_too_long(client, &jobs, installation, report).await {
         pod.report(client, installation, report);
     }

@@ -27,6 +27,7 @@ mod record;
 mod rejections;
 mod release;
 mod second_controller;
+mod suspensions;
 mod waiters;
 mod watchdog;
 mod workload;

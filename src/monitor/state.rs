@@ -6,10 +6,13 @@ use super::confirmation::Confirmation;
 use super::logs::Logs;
 use crate::model::{FinishedRun, JobObject};
 
-/// The monitor's unfinished work for one CronJob. There is nearly always none, and the state then takes one word of
-/// memory.
 #[derive(Default)]
-pub(crate) struct MonitorState(Option<Box<PendingWork>>);
+pub(crate) struct MonitorState {
+    /// The unfinished work. There is nearly always none.
+    pending: Option<Box<PendingWork>>,
+    /// Whether the last reconcile saw the CronJob without `spec.suspend`.
+    pub(super) was_unsuspended: bool,
+}
 
 #[derive(Default)]
 struct PendingWork {
@@ -28,15 +31,17 @@ pub(super) struct Unexplained {
 
 impl MonitorState {
     pub(super) fn add_unexplained(&mut self, unexplained: Unexplained) {
-        self.0.get_or_insert_default().unexplained.push(unexplained);
+        self.pending.get_or_insert_default().unexplained.push(unexplained);
     }
 
     pub(super) fn find_unexplained(&mut self, run: &FinishedRun) -> Option<&mut Unexplained> {
-        self.0.as_mut()?.unexplained.iter_mut().rfind(|unexplained| unexplained.run.is_same(run))
+        self.pending.as_mut()?.unexplained.iter_mut().rfind(|unexplained| unexplained.run.is_same(run))
     }
 
     pub(super) fn has_unreported_outcome(&self) -> bool {
-        self.0.as_ref().is_some_and(|pending| pending.unexplained.iter().any(|unexplained| unexplained.needs_report))
+        self.pending
+            .as_ref()
+            .is_some_and(|pending| pending.unexplained.iter().any(|unexplained| unexplained.needs_report))
     }
 
     pub(super) fn take_unexplained(&mut self) -> Vec<Unexplained> {
@@ -44,7 +49,7 @@ impl MonitorState {
     }
 
     pub(super) fn set_confirmation(&mut self, confirmation: Arc<Confirmation>) {
-        self.0.get_or_insert_default().confirmation = Some(confirmation);
+        self.pending.get_or_insert_default().confirmation = Some(confirmation);
     }
 
     pub(super) fn take_confirmation(&mut self) -> Option<Arc<Confirmation>> {
@@ -53,16 +58,16 @@ impl MonitorState {
 
     /// The log reads, or `None` if there are none.
     pub(super) fn logs(&self) -> Option<&Logs> {
-        Some(&self.0.as_ref()?.logs).filter(|logs| !logs.is_empty())
+        Some(&self.pending.as_ref()?.logs).filter(|logs| !logs.is_empty())
     }
 
     pub(super) fn logs_mut(&mut self) -> Option<&mut Logs> {
-        Some(&mut self.0.as_mut()?.logs)
+        Some(&mut self.pending.as_mut()?.logs)
     }
 
     pub(super) fn set_logs(&mut self, logs: Logs) {
         if !logs.is_empty() {
-            self.0.get_or_insert_default().logs = logs;
+            self.pending.get_or_insert_default().logs = logs;
         }
     }
 
@@ -72,10 +77,10 @@ impl MonitorState {
 
     /// Takes the value out of one field, and frees the allocation if nothing is left.
     fn take<T: Default>(&mut self, field: impl FnOnce(&mut PendingWork) -> &mut T) -> T {
-        let Some(pending) = &mut self.0 else { return T::default() };
+        let Some(pending) = &mut self.pending else { return T::default() };
         let taken = std::mem::take(field(pending));
         if pending.unexplained.is_empty() && pending.confirmation.is_none() && pending.logs.is_empty() {
-            self.0 = None;
+            self.pending = None;
         }
         taken
     }

@@ -100,11 +100,11 @@ impl Directory {
 }
 
 fn recipient(receiver: &ReceiverConfig, subscription: &Subscription) -> Recipient {
-    use NotificationKind::{Recovered, Succeeded};
+    use NotificationKind::{Recovered, Succeeded, Suspended};
     let is_subscribed = |kind: NotificationKind| match subscription.kinds {
         _ if receiver.all_outcomes => true,
         Some(kinds) => kinds.contains(kind) || (kind == Recovered && kinds.contains(Succeeded)),
-        None => is_incident_change(kind),
+        None => is_incident_change(kind) || kind == Suspended,
     };
     let subscribed: Kinds = NotificationKind::ALL.iter().copied().filter(|kind| is_subscribed(*kind)).collect();
     let recipient = receiver.kind.protocol().recipient(receiver.name.as_str().into(), subscribed);

@@ -104,7 +104,8 @@ impl Outbox {
         if let Some(evicted) = evicted {
             self.on_dropped(evicted, DropReason::QueueFull);
         }
-        if self.update_depth() > 0 {
+        // The depth leaves out what the dispatcher holds back, but the worker has to set a timer for that.
+        if self.update_depth() > 0 || self.queue.len() > 0 {
             self.has_work.notify_one();
         }
     }

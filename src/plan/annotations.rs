@@ -13,7 +13,10 @@ use chrono::TimeDelta;
 use self::table::{ANNOTATIONS, Annotation, AnnotationInput, AnnotationKind, PolicyDraft};
 use super::user_time::unquoted;
 use super::{MissedRuns, Mistake, ProblemKind, RunPolicy, duration};
-use crate::model::{CronJob, HISTORY_ANNOTATION, Kinds, NotificationKind, PREVIOUS_MANAGERS_ANNOTATION, Policy};
+use crate::model::{
+    CronJob, HISTORY_ANNOTATION, Kinds, NotificationKind, PAUSE_UNTIL_NOTE_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION,
+    Policy, SUSPEND_NOTE_ANNOTATION,
+};
 use crate::schedule::Zone;
 
 /// The prefix of the keys of this controller's annotations and labels.
@@ -21,7 +24,8 @@ pub(crate) const PREFIX: &str = "cronjob-controller.dev/";
 /// Ends each fix that advises a policy annotation, which the built-in controller would ignore in silence.
 pub(crate) const NEEDS_ADOPTION: &str = "the annotation takes effect only if the CronJob is adopted";
 /// The annotations with [`PREFIX`] that this program writes for itself. They are not part of the policy.
-const INTERNAL_ANNOTATIONS: [&str; 2] = [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION];
+const INTERNAL_ANNOTATIONS: [&str; 4] =
+    [HISTORY_ANNOTATION, PREVIOUS_MANAGERS_ANNOTATION, SUSPEND_NOTE_ANNOTATION, PAUSE_UNTIL_NOTE_ANNOTATION];
 pub(super) const MAX_VALUE_BYTES: usize = 4096;
 /// How many `run.ID` annotations a CronJob can have at once.
 pub(crate) const MAX_REQUESTS: usize = 10;

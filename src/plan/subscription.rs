@@ -32,7 +32,8 @@ pub(super) fn set_kinds(subscription: &mut Subscription, value: &str) -> Vec<Mis
         // A dismissal goes to those who get `recovered`.
         let kind =
             NotificationKind::parse(&entry.to_ascii_lowercase()).filter(|kind| *kind != NotificationKind::Dismissed);
-        let expected = "failed, missed, stuck, behind, recovered, succeeded or skipped, separated by semicolons";
+        let expected =
+            "failed, missed, stuck, behind, recovered, succeeded, skipped or suspended, separated by semicolons";
         mistakes.extend(kind.is_none().then(|| Mistake::expected(entry, expected)));
         kind
     };

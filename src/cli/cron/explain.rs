@@ -73,6 +73,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
         "",
         summary.message.as_ref().filter(|message| run.as_ref().is_none_or(|run| run.message.as_ref() != Some(message))),
     );
+    fields.add("Paused", summary.pause.map(|pause| pause.origin.describe(time)));
     fields.add("Last success", summary.last_successful_time.map(time));
     fields.add("Next run", [summary.next_run.map_or_else(|| "none".to_owned(), time)]);
     fields.add("", [""]);

@@ -14,7 +14,7 @@ use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
 use crate::cli::values::parse_positive_duration;
 use crate::client::Selection;
-use crate::model::{Flavor, shortened};
+use crate::model::{Flavor, Pause, shortened};
 use crate::query::{
     CronJobRecord, CronJobSnapshot, CronJobSummary, Evidence, Results, Run, RunBy, group_by_cause, text,
 };
@@ -89,6 +89,10 @@ impl Row {
     /// The totals of the past 30 days, or `None` if they include no run.
     fn results(&self) -> Option<Results> {
         self.summary.last_30_days.as_ref().map(|past| past.total).filter(|results| results.runs() > 0)
+    }
+
+    fn pause(&self) -> Option<&Pause> {
+        self.summary.pause.as_ref().map(|pause| &pause.origin)
     }
 
     /// The cause of its health, or else that of its last failure or of a failed attempt.
@@ -195,6 +199,7 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
     let within = rows.iter().any(|row| row.runs_within.is_some());
     let runs = |count| format!("{count}{}", if count == MAX_RUNS { "+" } else { "" });
     let has_days = rows.iter().any(|row| row.results().is_some());
+    let has_pause = wide && rows.iter().any(|row| row.pause().is_some());
     let has_error_line =
         rows.iter().any(|row| row.error_line.is_some() || (wide || unhealthy) && row.summary.error_line().is_some());
     // As a column it follows the longest message, which is often wider than a terminal.
@@ -219,6 +224,9 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("CONTROLLER", wide, &|row| {
             plain(format!("{}{}", row.summary.controller, if row.summary.observed { ",observed" } else { "" }))
         }),
+        ("PAUSED", has_pause, &|row| relative(row.pause().and_then(|pause| pause.since))),
+        ("PAUSED BY", has_pause, &|row| optional(row.pause().and_then(|pause| pause.by.as_ref()))),
+        ("PAUSE REASON", has_pause, &|row| optional(row.pause().and_then(|pause| pause.reason.as_ref()))),
         ("30 DAYS", has_days, &|row| optional(row.results().and_then(rate))),
         ("FAILED", has_days && wide, &|row| optional(row.results().map(|results| results.failed))),
         ("MISSED", has_days && wide, &|row| optional(row.results().map(|results| results.missed))),

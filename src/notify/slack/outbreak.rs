@@ -131,7 +131,8 @@ impl Member {
 
     fn update(&mut self, condition: Condition, notification: &Notification, now: Instant) {
         (self.condition, self.notified, self.has_lapse) = (condition, now, notification.lapse.is_some());
-        (self.all_clear, self.repair) = (None, notification.repair.clone());
+        self.all_clear = None;
+        self.repair = notification.repair.clone().filter(|_| !notification.is_deletion);
         if self.ids.len() == MAX_IDS {
             self.ids.remove(0);
         }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::outbreak::{Condition, Member, MemberTurn, Outbreak, id_of};
-use super::repair::backfill_step;
+use super::repair::{MAX_NAMING_BYTES, backfill_step};
 use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
 use crate::model::{CauseKey, Notification, NotificationKind, ObjectKey};
 use crate::notify::text::{self, MessageContext};
@@ -113,7 +113,8 @@ impl Report {
             parts.extend(evidence(&example.problem, context, output_bytes).map(Part::Needed));
             parts.extend(named("Latest", &new_problems));
         }
-        parts.extend(backfill_step(&self.members).map(Part::Needed));
+        let victims = Vec::from_iter(self.members.iter().filter_map(|it| Some((&*it.problem, it.repair.as_ref()?))));
+        parts.extend(backfill_step(&victims, MAX_NAMING_BYTES).map(Part::Needed));
         let incomplete = selected(&self.members, |it| it.condition == Condition::Incomplete && it.repair.is_none());
         if has_ending && !incomplete.is_empty() {
             parts.push(Part::Needed(outstanding_step(&incomplete)));
@@ -269,15 +270,21 @@ fn participle(kind: NotificationKind) -> &'static str {
 
 /// What a command needs to select a CronJob. The order puts those together that one command can name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Selected {
+pub(super) struct Selected {
     api_flag: &'static str,
     key: ObjectKey,
+}
+
+impl Selected {
+    pub(super) fn of(notification: &Notification) -> Self {
+        Self { api_flag: notification.api_flag, key: notification.cronjob.clone() }
+    }
 }
 
 /// The wanted ones of `members`, sorted.
 fn selected(members: &[Member], is_wanted: impl Fn(&Member) -> bool) -> Vec<Selected> {
     let problems = members.iter().filter(|member| is_wanted(member)).map(|member| &member.problem);
-    let mut cronjobs = Vec::from_iter(problems.map(|it| Selected { api_flag: it.api_flag, key: it.cronjob.clone() }));
+    let mut cronjobs = Vec::from_iter(problems.map(|problem| Selected::of(problem)));
     cronjobs.sort();
     cronjobs
 }
@@ -288,7 +295,7 @@ fn keys(cronjobs: &[Selected]) -> Vec<ObjectKey> {
 
 /// One line with a command for each group of `cronjobs` that can be named together. `command` gets their names, and the
 /// flags that they share.
-fn command_line(cronjobs: &[Selected], command: impl Fn(&str, &str) -> String) -> String {
+pub(super) fn command_line(cronjobs: &[Selected], command: impl Fn(&str, &str) -> String) -> String {
     let are_siblings =
         |one: &Selected, other: &Selected| one.api_flag == other.api_flag && one.key.namespace == other.key.namespace;
     let of_group = |siblings: &[Selected]| {
@@ -343,18 +350,18 @@ fn outstanding_step(incomplete: &[Selected]) -> String {
 }
 
 /// For how many of `total` CronJobs the command `line` is short enough. It is at least one.
-fn most_that_fit(total: usize, max_bytes: usize, line: impl Fn(usize) -> String) -> usize {
+pub(super) fn most_that_fit(total: usize, max_bytes: usize, line: impl Fn(usize) -> String) -> usize {
     (1..=total).take_while(|count| line(*count).len() <= max_bytes).last().unwrap_or(1)
 }
 
 /// The flag that selects the namespaces of `cronjobs`, or `None` if there are none.
-fn scope_of(cronjobs: &[ObjectKey]) -> Option<String> {
+pub(super) fn scope_of(cronjobs: &[ObjectKey]) -> Option<String> {
     let first = &cronjobs.first()?.namespace;
     let is_one_namespace = cronjobs.iter().all(|cronjob| cronjob.namespace == *first);
     Some(if is_one_namespace { format!("-n {first}") } else { "--all-namespaces".to_owned() })
 }
 
-fn names(cronjobs: &[ObjectKey]) -> String {
+pub(super) fn names(cronjobs: &[ObjectKey]) -> String {
     list(cronjobs.iter().map(|cronjob| code_span(&cronjob.to_string(), 120)), MAX_NAMES_BYTES)
 }
 

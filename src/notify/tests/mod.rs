@@ -167,6 +167,7 @@ impl Rig {
             is_incomplete: false,
             outstanding: None,
             repair: None,
+            pause: None,
             labels: Vec::new(),
             kind,
             flavor: Flavor::Kubernetes,

@@ -175,7 +175,7 @@ impl<'a> Analysis<'a> {
         analysis
     }
 
-    pub(in crate::query) fn as_of(&self) -> AsOf {
+    pub(crate) fn as_of(&self) -> AsOf {
         AsOf { now: self.now, local: self.local }
     }
 

@@ -14,6 +14,7 @@ pub(super) mod links;
 pub(super) mod neighbours;
 pub(super) mod outstanding;
 pub(super) mod past;
+pub(super) mod pause;
 pub(super) mod problem;
 pub(crate) mod recorded;
 pub(super) mod repair;

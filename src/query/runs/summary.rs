@@ -57,6 +57,7 @@ impl Analysis<'_> {
             problem,
             message: assessment.shown.map(|reason| reason.message),
             no_leader_since: self.snapshot.no_leader_since(),
+            pause: self.snapshot.current_pause(self.as_of()),
             active: self.running().count(),
             last_run,
             last_successful_time: cronjob.status.last_successful_time,

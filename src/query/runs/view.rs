@@ -9,7 +9,7 @@ use crate::client::RunBy;
 use crate::diagnosis::Retry;
 use crate::health::{Run, display_as_serialized};
 use crate::model::{Health, WallTime};
-use crate::query::{Link, OutstandingTimes, PastDays, Problem};
+use crate::query::{CurrentPause, Link, OutstandingTimes, PastDays, Problem};
 
 /// One CronJob with its health, as a row of a list shows it.
 #[derive(Clone, Debug, Serialize)]
@@ -41,6 +41,8 @@ pub(crate) struct CronJobSummary {
     /// Set while our controller is in charge and its Lease shows no leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) no_leader_since: Option<WallTime>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) pause: Option<CurrentPause>,
     /// The number of runs whose Jobs have not ended.
     pub(crate) active: usize,
     /// The newest run that is due, active or over.

@@ -2,12 +2,13 @@
 //! with a problem, does what the advice says, and counts which work has succeeded how often.
 //!
 //! `CRONJOB_ADVICE_BINARY` names another build whose commands to test. `CRONJOB_ADVICE_ROWS` selects the rows whose
-//! description has all of its words. The rows of `periods` are a test of their own, and `outstanding` and `chain` have
+//! description has all of its words. The rows of `periods` are a test of their own, and the other modules have
 //! single stories.
 
 mod chain;
 mod cluster;
 mod outstanding;
+mod pauses;
 mod periods;
 mod pipelines;
 mod rows;

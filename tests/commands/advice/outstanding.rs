@@ -75,7 +75,7 @@ async fn succeeded(user: &mut User) -> Vec<WallTime> {
 }
 
 /// A page of the dashboard.
-async fn page(user: &User, path: &'static str) -> String {
+pub(super) async fn page(user: &User, path: &'static str) -> String {
     let kubeconfig = user.cluster.kubeconfig().to_owned();
     let read = async move { Served::start(&kubeconfig, &[]).synced().await.get(path, 200).await };
     // The requests need real time.

@@ -32,8 +32,10 @@ mod queues;
 mod receivers;
 mod recoveries;
 mod rejections;
+mod repairs;
 mod rewrites;
 mod stranded;
+mod suspensions;
 mod unproven;
 mod zero_deadline;
 
@@ -107,7 +109,10 @@ struct Scene {
 impl Scene {
     /// No controller runs yet, and nothing runs the Jobs.
     async fn idle(mode: Mode, api: Api, cronjob: Value) -> Self {
-        let mut world = World::new(&today("07:59:30"));
+        Self::idle_in(World::new(&today("07:59:30")), mode, api, cronjob).await
+    }
+
+    async fn idle_in(mut world: World, mode: Mode, api: Api, cronjob: Value) -> Self {
         if mode == Mode::Observed {
             (world.options.scope, world.options.observe) = (CronJobScope::None, Observe::All);
         }

@@ -1,0 +1,58 @@
+//! Who has paused a CronJob and why, and the reminders of a suspension that has no end.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::WallTime;
+
+/// The annotation in which the command `pause` describes its `spec.suspend`.
+pub(crate) const SUSPEND_NOTE_ANNOTATION: &str = "cronjob-controller.dev/suspend-note";
+/// The same for its annotation `pause-until`.
+pub(crate) const PAUSE_UNTIL_NOTE_ANNOTATION: &str = "cronjob-controller.dev/pause-until-note";
+
+/// The origin of `spec.suspend: true`, or else of the annotation `pause-until`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) struct Pause {
+    /// The earliest time at which it is known to have been in effect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) since: Option<WallTime>,
+    /// The field manager that has set it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) by: Option<Arc<str>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<Arc<str>>,
+    /// Whether `pause --all` or `pause -l` has suspended the CronJob. Only then does `resume` need no name.
+    #[serde(skip)]
+    pub(crate) is_by_selector: bool,
+}
+
+impl Pause {
+    pub(crate) const MAX_REASON_BYTES: usize = 200;
+
+    /// Whether `text` is one line that is not blank and not too long.
+    pub(crate) fn is_valid_reason(text: &str) -> bool {
+        let breaks_line = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
+        text.len() <= Self::MAX_REASON_BYTES && !text.trim().is_empty() && !text.contains(breaks_line)
+    }
+
+    /// As in "since TIME by helm: REASON", with the parts that are known. `time` formats a time.
+    pub(crate) fn describe(&self, time: impl Fn(WallTime) -> String) -> String {
+        let since = self.since.map(|since| format!("since {}", time(since)));
+        let by = self.by.as_ref().map(|by| format!("by {by}"));
+        let origin = Vec::from_iter(since.into_iter().chain(by)).join(" ");
+        match &self.reason {
+            Some(reason) => format!("{origin}: {reason}"),
+            None if origin.is_empty() => "since an unknown time".to_owned(),
+            None => origin,
+        }
+    }
+}
+
+/// The reminders of a suspension whose start the controller has seen. Later values are greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Reminders {
+    pub(crate) suspended_at: WallTime,
+    pub(crate) first_sent_at: Option<WallTime>,
+    pub(crate) has_sent_second: bool,
+}
