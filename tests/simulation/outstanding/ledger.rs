@@ -51,6 +51,8 @@ struct Era {
     outdated: Ms,
     /// The last scheduled run before it began.
     last_run: Wall,
+    /// Whether its first leader may never have seen the era before.
+    may_lack_past: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -270,7 +272,8 @@ impl Ledger {
         let applies = after + 1..=Wall::MAX;
         let may_apply = self.faults.walls(at..=at + 6 * HOUR).0.max(version.last_run + 1)..=after;
         let Version { wants_all, last_run, .. } = *version;
-        self.eras.push(Era { timetable, wants_all, applies, may_apply, outdated: Ms::MAX, last_run });
+        let may_lack_past = !self.eras.is_empty() && self.faults.may_be_unseen(at);
+        self.eras.push(Era { timetable, wants_all, applies, may_apply, outdated: Ms::MAX, last_run, may_lack_past });
 
         let wants_all = self.wants_all();
         for (time, period) in &mut self.periods {
@@ -390,6 +393,16 @@ impl Ledger {
     pub(super) fn previous_times(&self, time: Wall) -> impl Iterator<Item = Wall> {
         let eras = self.eras.iter().filter(move |era| era.timetable.contains_key(&time));
         eras.filter_map(move |era| era.timetable.range(..time).next_back().map(|(previous, _)| *previous))
+    }
+
+    /// What a leader takes for the time before `time` if it has never seen the schedule that had `time`: it goes back by
+    /// one interval of the schedule that it knows.
+    pub(super) fn guessed_previous_times(&self, time: Wall) -> impl Iterator<Item = Wall> {
+        let eras = self.eras.iter().filter(move |era| era.may_lack_past && !era.timetable.contains_key(&time));
+        eras.filter_map(move |era| {
+            let (before, after) = (era.timetable.range(..time).next_back()?.0, era.timetable.range(time..).next()?.0);
+            Some(time - (after - before))
+        })
     }
 
     /// The newest scheduled time up to `time`, by each schedule that it has had.

@@ -296,7 +296,8 @@ impl Oracle {
         if is_scheduled && watched.ledger.wants_all().min(upstream.wants_all()) != Wanted::Yes {
             return;
         }
-        let window = watched.ledger.previous_times(job.time).max().map_or(job.time, |previous| previous + 1);
+        let previous = watched.ledger.previous_times(job.time).chain(watched.ledger.guessed_previous_times(job.time));
+        let window = previous.max().map_or(job.time, |previous| previous + 1);
         let first = window.min(upstream.newest_times(job.time).max().unwrap());
         let known = upstream.faults.known_at(self.found.now);
         let mut successes = 0;
