@@ -99,7 +99,8 @@ impl Target<'_> {
             return Ok(true);
         }
         if together.is_empty() {
-            self.report.info(format!("To stop it: {}", self.cancel_command()));
+            let (id, cancel) = (self.request_id(), self.cancel_command());
+            self.report.info(format!("Its request is {PREFIX}run.{id}. To stop all open backfills: {cancel}"));
         }
         if let Some(job) = blocker(self, true).filter(|_| !parameters.force) {
             self.warn(&format!("the backfill waits while Job {job} is active"));

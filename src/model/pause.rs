@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
-
-use super::WallTime;
+use super::{WallTime, timestamp};
 
 /// The annotation in which the command `pause` describes its `spec.suspend`.
 pub(crate) const SUSPEND_NOTE_ANNOTATION: &str = "cronjob-controller.dev/suspend-note";
@@ -12,18 +10,14 @@ pub(crate) const SUSPEND_NOTE_ANNOTATION: &str = "cronjob-controller.dev/suspend
 pub(crate) const PAUSE_UNTIL_NOTE_ANNOTATION: &str = "cronjob-controller.dev/pause-until-note";
 
 /// The origin of `spec.suspend: true`, or else of the annotation `pause-until`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Pause {
     /// The earliest time at which it is known to have been in effect.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) since: Option<WallTime>,
     /// The field manager that has set it.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) by: Option<Arc<str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<Arc<str>>,
     /// Whether `pause --all` or `pause -l` has suspended the CronJob. Only then does `resume` need no name.
-    #[serde(skip)]
     pub(crate) is_by_selector: bool,
 }
 
@@ -34,6 +28,13 @@ impl Pause {
     pub(crate) fn is_valid_reason(text: &str) -> bool {
         let breaks_line = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
         text.len() <= Self::MAX_REASON_BYTES && !text.trim().is_empty() && !text.contains(breaks_line)
+    }
+
+    /// The names and values of the parts that are known, for JSON.
+    pub(crate) fn fields(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let [by, reason] = [&self.by, &self.reason].map(|text| text.as_deref().map(str::to_owned));
+        let fields = [("since", self.since.map(timestamp)), ("by", by), ("reason", reason)];
+        fields.into_iter().filter_map(|(name, value)| Some((name, value?)))
     }
 
     /// As in "since TIME by helm: REASON", with the parts that are known. `time` formats a time.

@@ -22,7 +22,8 @@ use crate::client::Selection;
 #[command(after_help = "\
 Examples:
   cronjob-controller backfill extract --from 2026-03-01 --to 2026-03-31 --with-dependents --dry-run
-  cronjob-controller backfill --failed -A --wait
+  cronjob-controller backfill report --failed --wait
+  cronjob-controller backfill --failed -A
   cronjob-controller backfill extract --cancel")]
 #[command(mut_group("Targets", selection_group))]
 pub(in crate::cli) struct BackfillArgs {

@@ -1,7 +1,7 @@
 //! Tests of the validation of the `notifications` section, and of which receivers and kinds a CronJob is routed to.
 
 use super::*;
-use crate::model::NotificationKind::Dismissed;
+use crate::model::NotificationKind::{Dismissed, Suspended};
 
 /// What a CronJob's `notify` (`names`) and `notify-on` (`kinds`) annotations are parsed into.
 fn subscription(names: Option<&[&str]>, kinds: Option<&[NotificationKind]>) -> Subscription {
@@ -87,8 +87,8 @@ async fn the_type_and_the_subscription_decide_the_kinds() {
         [recipient.runs, recipient.changes, recipient.alerts].map(|kinds| Vec::from_iter(kinds.iter()))
     };
     let (all, changes) = (NotificationKind::ALL, &[Failed, Missed, Stuck, Behind, Recovered][..]);
-    assert_eq!(kinds("slack", None), [&[], changes, &[]]);
-    assert_eq!(kinds("cloudevents", None), [changes, changes, &[]]);
+    assert_eq!(kinds("slack", None), [&[Suspended], changes, &[]]);
+    assert_eq!(kinds("cloudevents", None), [&[changes, &[Suspended]].concat()[..], changes, &[]]);
     assert_eq!(kinds("slack", Some(&[Succeeded])), [&[Succeeded][..], &[Recovered], &[]]);
     assert_eq!(kinds("alertmanager", Some(&[Failed, Skipped])), [&[][..], &[], &[Failed]]);
     assert_eq!(

@@ -37,7 +37,7 @@ impl Advisor<'_> {
             let next = if set.listed().is_empty() {
                 "Backfill those that you need with --from and --to. Then clear them all with the command dismiss."
             } else {
-                "Each of the listed times has a run that is active or has yet to start, so they need no other."
+                "Start no other run for them. Each of the listed times has one that is active or has yet to start."
             };
             advice.push(advise(format!("{summary}. {next}")));
         } else if let Some(first) = advice.first_mut() {

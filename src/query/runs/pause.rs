@@ -1,18 +1,27 @@
 //! Since when a CronJob is paused, by which client and why.
 
-use serde::Serialize;
+use serde::ser::SerializeMap;
+use serde::{Serialize, Serializer};
 
-use crate::model::{Pause, WallTime};
+use crate::model::{Pause, WallTime, timestamp};
 use crate::query::{AsOf, CronJobSnapshot};
 
 /// A suspension, or a `pause-until` that is in effect.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub(crate) struct CurrentPause {
-    #[serde(flatten)]
     pub(crate) origin: Pause,
     /// `None` for a suspension.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) until: Option<WallTime>,
+}
+
+impl Serialize for CurrentPause {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_map(None)?;
+        for (name, text) in self.origin.fields().chain(self.until.map(|until| ("until", timestamp(until)))) {
+            fields.serialize_entry(name, &text)?;
+        }
+        fields.end()
+    }
 }
 
 impl CronJobSnapshot {

@@ -46,6 +46,11 @@ fn failed_backfill() -> Case {
     Case::ours().history(json!([scheduled("03:00", "succeeded"), backfilled("first", "03:00", "08:10", "failed")]))
 }
 
+/// The last of the `lines` of advice, apart from the hint at `dismiss` that follows a repair.
+pub(super) fn last_step(lines: &[String]) -> &str {
+    lines.iter().rfind(|line| !line.starts_with("The command dismiss")).unwrap()
+}
+
 #[test]
 fn explain_shows_the_newest_run_of_a_time() {
     let repaired = json!([scheduled("03:00", "failed"), backfilled("first", "03:00", "08:10", "succeeded")]);
@@ -74,7 +79,7 @@ fn a_failed_backfill_is_outstanding_even_if_only_the_incident_or_the_set_knows_i
             let explanation = case.snapshot().explain(as_of("08:30"), asked, &Evidence::default());
             assert_eq!(explanation.cron_job.health, Health::Incomplete);
             let lines = lines(explanation);
-            assert!(lines.last().is_some_and(|line| line.ends_with(BACKFILL_FAILED)), "{lines:#?}");
+            assert!(last_step(&lines).ends_with(BACKFILL_FAILED), "{lines:#?}");
         }
     }
     for history in [in_incident, in_set] {
@@ -176,7 +181,7 @@ fn with_missed_runs_all_a_manual_run_does_not_make_up_for_a_missed_range() {
     let case =
         Case::ours().annotated("missed-runs", "all").history(json!([skipped("09:00", "11:00", "Deadline"), manual]));
     let lines = lines(case.snapshot().explain(as_of("11:30"), None, &Evidence::default()));
-    assert!(lines.last().unwrap().ends_with(BACKFILL_FAILED), "{lines:#?}");
+    assert!(last_step(&lines).ends_with(BACKFILL_FAILED), "{lines:#?}");
     assert_eq!(outstanding(&case, "11:30"), ["09:00", "10:00", "11:00"]);
 }
 
@@ -205,13 +210,13 @@ fn an_upstream_with_missed_runs_all_gets_no_backfill_of_a_time_that_starts_by_it
     let suspended = named("extract", json!({})).spec("suspend", true);
     let running = started(named("extract", json!({})), "09:00", true).spec("suspend", true);
     for (upstream, expected) in [
-        (oom_killed(), "backfill extract -n n --failed"),
+        (oom_killed(), "backfill extract -n n --failed --with-dependents"),
         (suspended, "To let extract catch up, which releases this run: resume extract -n n"),
         (running, "Start no other run. A success of extract for Mon 2026-03-02 09:00 UTC releases this one."),
     ] {
         let snapshot = first_of(&[waiting("load", "extract"), upstream.annotated("missed-runs", "all")]);
         let lines = lines(snapshot.explain(as_of("09:30"), None, &Evidence::default()));
-        assert!(lines.last().is_some_and(|line| line.ends_with(expected)), "{expected}: {lines:#?}");
+        assert!(last_step(&lines).ends_with(expected), "{expected}: {lines:#?}");
     }
 }
 

@@ -1,6 +1,6 @@
 //! How the advice makes up for a run, in the cases that the table in `tests/commands/advice` does not have.
 
-use super::backfills::{BACKFILL_FAILED, outstanding};
+use super::backfills::{BACKFILL_FAILED, last_step, outstanding};
 use super::stuck::{count, lines};
 use super::waiting::{first_of, named, oom_killed, started, waiting};
 use super::*;
@@ -95,7 +95,7 @@ fn a_success_from_before_a_backfill_does_not_make_up_for_it() {
     let case = Case::ours().history(json!([scheduled, backfilled("again", "03:00", "failed")]));
     assert_eq!(outstanding(&case, "08:50"), ["03:00"]);
     let lines = lines(case.snapshot().explain(as_of("08:50"), None, &Evidence::default()));
-    assert!(lines.last().unwrap().ends_with(BACKFILL_FAILED), "{lines:#?}");
+    assert!(last_step(&lines).ends_with(BACKFILL_FAILED), "{lines:#?}");
 }
 
 #[test]

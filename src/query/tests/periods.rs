@@ -1,6 +1,6 @@
 //! With `missed-runs: all`, each failed or missed time is outstanding, and one command runs them all.
 
-use super::backfills::{BACKFILL_FAILED, backfill, backfilled, outstanding, scheduled, stored_set};
+use super::backfills::{BACKFILL_FAILED, backfill, backfilled, last_step, outstanding, scheduled, stored_set};
 use super::stuck::{count, lines};
 use super::*;
 
@@ -43,7 +43,7 @@ fn a_later_success_leaves_one_command_for_all_lost_times_whichever_run_is_explai
             assert_eq!(explanation.cron_job.health, Health::Incomplete);
             let lines = lines(explanation);
             assert_eq!(backfills(&lines), [BACKFILL_FAILED], "{asked:?}");
-            assert!(times.iter().all(|time| lines.last().unwrap().contains(&format!("T{time}:00Z"))), "{lines:#?}");
+            assert!(times.iter().all(|time| last_step(&lines).contains(&format!("T{time}:00Z"))), "{lines:#?}");
         }
     }
 }

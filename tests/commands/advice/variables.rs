@@ -84,7 +84,7 @@ async fn a_time_whose_variables_are_lost_is_repeated_only_with_new_ones() {
         let backfill = format!("backfill task --from 2026-01-03 --to 2026-01-{last_day:02} --env TARGET=scratch");
         let output = user.expect(0, &backfill).await;
         user.cluster.pass(20).await;
-        let key = output.split_whitespace().find(|word| word.contains("/run.")).unwrap().trim_end_matches('-');
+        let key = output.split_whitespace().find(|word| word.contains("/run.")).unwrap().trim_end_matches('.');
         user.cluster.patch(serde_json::json!({"metadata": {"annotations": {key: null}}})).await;
         user.cluster.pass_until_idle().await;
         user.cluster.set_bad_times("task", &[]).await;

@@ -166,13 +166,13 @@ async fn a_backfill_that_repairs_the_scheduled_failure_recovers_and_names_its_ba
         let scene = Scene::after_run(daily(json!({})), "Failed").await;
         scene.backfill("month", &format!("2026-02-01..{}", today("08:00:00")), jobs, |time| time == BAD_DAY).await;
         scene.expect("08:30:00", "Incomplete").await;
-        assert_eq!(scene.chat(), ["failed", "failed", "recovered"]);
+        assert_eq!(scene.chat(), ["failed", "failed", "runs again"]);
         let post = scene.last_post();
         assert!(post.contains(BAD_DAY) && post.contains("`kubectl cron backfill c -n default --failed`"), "{post}");
         assert!(!scene.pings().contains(&"up"));
         scene.backfill("repair", &day(3), jobs, |_| false).await;
         scene.expect("08:35:00", "Healthy").await;
-        assert_eq!(scene.chat(), ["failed", "failed", "recovered", "recovered"]);
+        assert_eq!(scene.chat(), ["failed", "failed", "runs again", "recovered"]);
         assert!(!scene.last_post().contains("outstanding"));
         scene.end().await;
     }

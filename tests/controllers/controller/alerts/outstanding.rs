@@ -201,13 +201,13 @@ async fn with_missed_runs_all_a_failed_time_outlasts_the_recovery_of_the_schedul
     scene.until("08:10:05").await;
     scene.end_jobs(Jobs::Kept, |_| false).await;
     scene.expect("10:00:00", "Incomplete").await;
-    assert_eq!(scene.chat(), ["failed", "recovered"]);
+    assert_eq!(scene.chat(), ["failed", "runs again"]);
     let post = scene.last_post();
     assert!(post.contains(&format!("outstanding: {}", today("08:00:00"))) && post.contains("--failed"), "{post}");
 
     scene.backfill("rest", "failed 2026-03-01..2026-03-01", Jobs::Kept, |_| false).await;
     scene.expect("10:05:00", "Healthy").await;
-    assert_eq!(scene.chat(), ["failed", "recovered", "recovered"]);
+    assert_eq!(scene.chat(), ["failed", "runs again", "recovered"]);
     scene.end().await;
 }
 
