@@ -99,8 +99,8 @@ impl Target<'_> {
             return Ok(true);
         }
         if together.is_empty() {
-            let (id, cancel) = (self.request_id(), self.cancel_command());
-            self.report.info(format!("Its request is {PREFIX}run.{id}. To stop all open backfills: {cancel}"));
+            let (id, stop) = (self.request_id(), self.stop_backfill_command(&self.request_id()));
+            self.report.info(format!("Its request is {PREFIX}run.{id}. To stop it: {stop}"));
         }
         if let Some(job) = blocker(self, true).filter(|_| !parameters.force) {
             self.warn(&format!("the backfill waits while Job {job} is active"));

@@ -72,13 +72,13 @@ fn ensure_not_stranded(
     failed_upstreams: &[FailedUpstream<'_>],
 ) -> anyhow::Result<()> {
     for FailedUpstream { snapshot: upstream, times } in failed_upstreams {
-        let awaited = |request| target.snapshot.awaited_input(target.as_of, request, upstream);
-        if let Some(input) = requests.iter().filter_map(awaited).find(|input| times.contains(input)) {
+        let awaited = |request| Some((request, target.snapshot.awaited_input(target.as_of, request, upstream)?));
+        if let Some((request, input)) = requests.iter().filter_map(awaited).find(|(_, input)| times.contains(input)) {
             bail!(
                 "its backfill waits until {} has succeeded for {}. It stays open; to withdraw it: {}",
                 upstream.cronjob.key.name,
                 text::time(input, upstream.zone(target.as_of)),
-                target.cancel_command()
+                target.stop_backfill_command(&request.id)
             );
         }
     }

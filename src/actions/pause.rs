@@ -292,7 +292,11 @@ fn next_run(target: &Target<'_>) -> String {
 /// Warns about what a pause does not stop: open run requests and active Jobs.
 fn warn_of_remaining_runs(target: &Target<'_>) {
     for request in target.snapshot.cronjob.open_requests() {
-        let stop = if request.range.is_some() { target.cancel_command() } else { target.stop_command(&request.id) };
+        let stop = if request.range.is_some() {
+            target.stop_backfill_command(&request.id)
+        } else {
+            target.stop_command(&request.id)
+        };
         target.warn(&format!("a request goes on starting runs. To stop it: {stop}"));
     }
     let names: Vec<_> = target.snapshot.cronjob.status.active.iter().map(|job| &*job.name).collect();

@@ -90,9 +90,10 @@ impl Target<'_> {
         self.client.invocation.own(&format!("{verb} {} {flags}", self.snapshot.cronjob.arguments()))
     }
 
-    /// The command that withdraws the open backfills.
-    pub(super) fn cancel_command(&self) -> String {
-        self.command("backfill", "--cancel")
+    /// The command that withdraws the open backfill `id`. `--cancel` would withdraw any other too.
+    pub(super) fn stop_backfill_command(&self, id: &str) -> String {
+        let has_other = self.snapshot.open_backfills().iter().any(|request| *request.id != *id);
+        if has_other { self.stop_command(id) } else { self.command("backfill", "--cancel") }
     }
 
     /// Rereads the CronJob from the API server and returns its JSON.

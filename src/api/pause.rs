@@ -93,7 +93,8 @@ pub(super) fn decode_pause(object: &str, field: PauseField, note: Option<&str>) 
             since: since.map(|time| time.0).or(written_at),
             by,
             reason: reason.filter(|reason| Pause::is_valid_reason(reason)),
-            is_by_selector: selector,
+            // Another manager that has set the field too wants the pause to last.
+            is_by_selector: selector && owners.len() <= 1,
         },
         None => {
             Pause { since: written_at, by: owners.first().map(|owner| (*owner.manager).into()), ..Pause::default() }
@@ -123,6 +124,13 @@ mod tests {
         assert_eq!((encode_pause_note(&own), own.is_by_selector), (note.to_owned(), true));
         let other = Pause { since: WRITTEN.parse().ok(), by: Some("kubectl-patch".into()), ..Pause::default() };
         assert_eq!(suspended_by("kubectl-patch", note), other);
+    }
+
+    #[test]
+    fn a_freeze_that_another_manager_has_joined_needs_a_name_to_end() {
+        let owners = ["cli", "argocd"].map(|name| json!({"manager": name, "fieldsV1": {"f:spec": {"f:suspend": {}}}}));
+        let object = json!({"metadata": {"managedFields": owners}}).to_string();
+        assert!(!decode_pause(&object, PauseField::Suspend, Some(r#"{"by":"cli","selector":true}"#)).is_by_selector);
     }
 
     #[test]

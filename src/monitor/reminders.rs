@@ -30,7 +30,9 @@ impl Monitor<'_> {
                 reports.unsent.retain(|announcement| !is_reminder(announcement));
             }
         } else if has_just_begun || history.reports.reminders.is_none() && history.scheduling.next.is_some() {
-            let suspended_at = earlier_of(handle.now(), cronjob.pause.as_ref().and_then(|pause| pause.since));
+            // Without the last reconcile, it may have begun at any time while no replica was leading.
+            let since = cronjob.pause.as_ref().and_then(|pause| pause.since).filter(|_| !has_just_begun);
+            let suspended_at = earlier_of(handle.now(), since);
             let reminders =
                 Reminders { suspended_at: suspended_at.trunc_subsecs(0), first_sent_at: None, has_sent_second: false };
             handle.reports_and_flush().reminders = Some(Box::new(reminders));

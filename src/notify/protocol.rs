@@ -170,11 +170,12 @@ pub(crate) struct Alerts<'a> {
     pub(crate) has_recovered: bool,
     /// Whether it has a problem that has not ended, or outstanding times. A suspension silences their alerts.
     pub(crate) has_incident: bool,
+    pub(crate) is_suspended: bool,
 }
 
 impl<'a> Alerts<'a> {
     pub(crate) fn none(cronjob: (Flavor, &'a ObjectKey)) -> Self {
-        Self { cronjob, firing: &[], inherited: &[], has_recovered: false, has_incident: false }
+        Self { cronjob, firing: &[], inherited: &[], has_recovered: false, has_incident: false, is_suspended: false }
     }
 }
 

@@ -63,14 +63,14 @@ pub(super) async fn execute(args: BackfillArgs) -> anyhow::Result<()> {
     }
     let session = change.connect().await?;
     if cancel {
-        cancel::execute(&session, &selection).await?;
+        cancel::execute(&session, &selection, question).await?;
     } else if failed {
         // The names may come from a notification, and one of the CronJobs may be gone by now.
         let selection =
             if let Selection::Names(names) = selection { Selection::EarlierNames(names) } else { selection };
         failed::Repetition { selection, question, range, with_dependents }.execute(&session, &request).await?;
     } else {
-        chain::execute(&session, &selection, range, &request).await?;
+        chain::execute(&session, &selection, range, question, &request).await?;
     }
     session.report.finish()
 }

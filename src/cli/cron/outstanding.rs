@@ -85,6 +85,20 @@ pub(super) fn list_times(session: &Session, snapshot: &CronJobSnapshot, times: &
     session.report.info(format!("{}: {}", snapshot.cronjob, text::outstanding(times, session.zone(snapshot))));
 }
 
+/// As in "it is paused since TIME by helm: REASON", if a user has paused the CronJob.
+pub(super) fn describe_pause(session: &Session, snapshot: &CronJobSnapshot) -> Option<String> {
+    let pause = snapshot.current_pause(session.as_of)?;
+    Some(format!("it is paused {}", pause.origin.describe(|at| text::time(at, session.zone(snapshot)))))
+}
+
+/// Fails unless the namespaces of `snapshots` could be listed.
+pub(super) fn require_dependents(session: &Session, snapshots: &[CronJobSnapshot]) -> anyhow::Result<()> {
+    let is_listed = snapshots.iter().all(|snapshot| snapshot.neighbours.is_some());
+    ensure!(is_listed, "--with-dependents: cannot list the CronJobs of the namespace");
+    warn_of_unknown_dependents(session, snapshots);
+    Ok(())
+}
+
 /// Warns if the dependents of `snapshots` may not all be known.
 pub(super) fn warn_of_unknown_dependents(session: &Session, snapshots: &[CronJobSnapshot]) {
     let is_known = |snapshot: &CronJobSnapshot| snapshot.neighbours.as_ref().is_some_and(|it| it.is_complete());

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::outbreak::{Condition, Member, MemberTurn, Outbreak, id_of};
-use super::repair::{MAX_NAMING_BYTES, backfill_step};
+use super::repair::backfill_step;
 use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
 use crate::model::{CauseKey, Notification, NotificationKind, ObjectKey};
 use crate::notify::text::{self, MessageContext};
@@ -113,8 +113,10 @@ impl Report {
             parts.extend(evidence(&example.problem, context, output_bytes).map(Part::Needed));
             parts.extend(named("Latest", &new_problems));
         }
-        let victims = Vec::from_iter(self.members.iter().filter_map(|it| Some((&*it.problem, it.repair.as_ref()?))));
-        parts.extend(backfill_step(&victims, MAX_NAMING_BYTES).map(Part::Needed));
+        // A backfill would run a CronJob that a user has suspended since.
+        let unsuspended = self.members.iter().filter(|member| member.condition != Condition::Acknowledged);
+        let victims = Vec::from_iter(unsuspended.filter_map(|it| Some((&*it.problem, it.repair.as_ref()?))));
+        parts.extend(backfill_step(&victims).map(Part::Needed));
         let incomplete = selected(&self.members, |it| it.condition == Condition::Incomplete && it.repair.is_none());
         if has_ending && !incomplete.is_empty() {
             parts.push(Part::Needed(outstanding_step(&incomplete)));

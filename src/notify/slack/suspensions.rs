@@ -2,13 +2,14 @@
 //! are gathered into one entry.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::code_span;
+use super::outbreak::{MemberId, id_of};
 use super::report::{Selected, command_line, most_that_fit, names, scope_of};
 use crate::model::{Notification, NotificationKind, Pause};
 
@@ -31,10 +32,13 @@ pub(super) struct Gathering {
     /// When the first and the last one arrived.
     arrivals: Option<(Instant, Instant)>,
     held: usize,
+    /// The CronJobs that have an unsent reminder, and have not been resumed or deleted since.
+    suspended: BTreeSet<MemberId>,
 }
 
 impl Gathering {
-    pub(super) fn add(&mut self, now: Instant) {
+    pub(super) fn add(&mut self, reminder: &Notification, now: Instant) {
+        self.suspended.insert(id_of(reminder));
         self.arrivals = Some((self.arrivals.map_or(now, |(first, _)| first), now));
         self.held += 1;
     }
@@ -50,8 +54,17 @@ impl Gathering {
 
     pub(super) fn release_if_due(&mut self, now: Instant) {
         if self.ends_at().is_some_and(|end| end <= now) {
-            *self = Self::default();
+            (self.arrivals, self.held) = (None, 0);
         }
+    }
+
+    /// Takes in that the reminder of `cronjob` is sent, or no longer true.
+    pub(super) fn forget(&mut self, cronjob: &MemberId) {
+        self.suspended.remove(cronjob);
+    }
+
+    pub(super) fn is_outdated(&self, reminder: &Notification) -> bool {
+        !self.suspended.contains(&id_of(reminder))
     }
 }
 

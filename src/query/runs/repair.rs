@@ -31,7 +31,9 @@ impl ChainRepair {
         if let Some(at) = analysis.time_that_may_be_done(ALL_TIME).filter(|_| oldest.is_some()) {
             self.doubts.push((cronjob.key.name.clone(), analysis.describe_doubt(at)));
         } else if let Some(oldest) = oldest {
-            if !follows_repair {
+            // `--with-dependents` leaves out a paused CronJob. It is named if the advice is for its own user.
+            let is_own_pause = !is_upstream && analysis.snapshot.current_pause(analysis.as_of()).is_some();
+            if !follows_repair || is_own_pause {
                 let has_dependents = !analysis.snapshot.dependents().is_empty();
                 let root =
                     Repair::of(cronjob.key.name.clone(), cronjob.flavor, cronjob.api_flag(), has_dependents, oldest);

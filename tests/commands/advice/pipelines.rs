@@ -292,3 +292,60 @@ async fn a_dismissal_asks_if_a_dependent_would_run_without_its_input() {
     assert_shows(&user.expect(0, "list --unhealthy").await, &["No CronJob"]);
     user.cluster.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_cronjob_that_is_not_named_runs_only_with_consent() {
+    let mut user = chain_with_a_bad_day().await;
+    user.cluster.set_bad_times("extract", &[]).await;
+    user.expect(0, "pause report --reason 'bills twice'").await;
+    assert_shows(
+        &user.expect(1, FOUR_DAYS).await,
+        &["default/report: it is paused", "bills twice", "nothing was requested"],
+    );
+    assert_shows(
+        &user.expect(1, "backfill --failed -A").await,
+        &["default/report is left out: it is paused", "of 2 CronJobs?"],
+    );
+    let named = "backfill extract report -n default --failed --with-dependents".to_owned();
+    assert!(user.advised_changes("report").await.contains(&named));
+
+    assert_shows(
+        &user.expect(1, &format!("{REPAIR} --wait")).await,
+        &["default/report is left out", "stay outstanding"],
+    );
+    assert_eq!(CHAIN.map(|name| succeeded(&user, name).len()), [4, 4, 3]);
+    user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancelling_stops_the_chain_after_its_root_has_finished_and_names_the_variables_of_failed_runs() {
+    let mut user = chain(DAILY).await;
+    user.cluster.set_bad_times("load", &days([1])).await;
+    user.expect(0, "backfill extract --from 2026-01-01 --to 2026-01-03 --with-dependents --env MODE=full").await;
+    while succeeded(&user, "extract").len() < 2 {
+        user.cluster.pass(5).await;
+    }
+    user.cluster.pass(10).await;
+    let output = user.expect(0, "backfill extract --cancel").await;
+    assert_shows(&output, &["default/extract has no open backfill", "default/load backfill run.cli-"]);
+    assert_shows(
+        &output,
+        &["load -n default --from 2026-01-01T02:00:00Z --to 2026-01-02T02:00:00Z --failed --env MODE=full"],
+    );
+    user.cluster.pass_until_idle().await;
+    assert_eq!(CHAIN.map(|name| succeeded(&user, name).len()), [3, 1, 0]);
+    user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_printed_command_stops_no_other_backfill_and_unknown_dependents_need_consent() {
+    let mut user = chain(DAILY).await;
+    assert_shows(&user.expect(0, "backfill extract --from 2026-01-01 --to 2026-01-20").await, &["--cancel"]);
+    assert!(!user.expect(0, "backfill extract --from 2026-02-01 --to 2026-02-02").await.contains("--cancel"));
+    user.cluster.sandbox().faults().install(Fault::refuse(403, None).on(Verb::List));
+    assert_shows(&user.expect(1, "backfill extract --cancel").await, &["nothing was withdrawn"]);
+    assert_shows(&user.expect(1, REPAIR).await, &["cannot list the CronJobs"]);
+    user.expect(0, "backfill extract --cancel --yes").await;
+    assert!(!has_request(&user, "extract"));
+    user.cluster.end().await;
+}

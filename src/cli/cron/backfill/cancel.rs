@@ -1,4 +1,5 @@
-//! `backfill --cancel`: withdraws the open backfills of one CronJob, and those of its dependents that wait for them.
+//! `backfill --cancel`: withdraws the open backfills of one CronJob, and those of its dependents that wait for them or
+//! were requested together with one of its own.
 
 use std::collections::BTreeMap;
 
@@ -7,20 +8,22 @@ use anyhow::{Context, ensure};
 use super::wait::Times;
 use crate::actions;
 use crate::cli::cron::batch::{Batch, DoneLines};
-use crate::cli::cron::outstanding::warn_of_unknown_dependents;
+use crate::cli::cron::outstanding::{Question, warn_of_unknown_dependents};
 use crate::cli::cron::session::Session;
 use crate::client::Selection;
 use crate::model::Uid;
 use crate::plan::RunRequest;
 use crate::query::{CronJobSnapshot, levels, with_descendants};
 
-pub(super) async fn execute(session: &Session, selection: &Selection) -> anyhow::Result<()> {
+pub(super) async fn execute(session: &Session, selection: &Selection, question: Question) -> anyhow::Result<()> {
     let root = session.snapshots_in_chains(selection).await?.pop().context("CronJob not found")?;
-    if root.open_backfills().is_empty() {
-        session.target(root).announce("has no open backfill");
-        return Ok(());
-    }
     warn_of_unknown_dependents(session, std::slice::from_ref(&root));
+    if root.open_backfills().is_empty() {
+        session.target(root.clone()).announce("has no open backfill");
+    } else if root.neighbours.is_none() {
+        let text = "A dependent's backfill would then start without its input. Withdraw all the same?";
+        question.ask(session, text, "nothing was withdrawn")?;
+    }
     let (members, requests) = affected_backfills(session, root);
     let (batch, mut withdrawn) = (Batch::new(session, members.len(), DoneLines::Hidden), Vec::new());
     let mut has_failed = false;
@@ -54,7 +57,12 @@ fn affected_backfills(
     session: &Session,
     root: CronJobSnapshot,
 ) -> (Vec<CronJobSnapshot>, BTreeMap<Uid, Vec<RunRequest>>) {
-    let (as_of, root_uid) = (session.as_of, root.cronjob.uid.clone());
+    let (as_of, root_cronjob) = (session.as_of, root.cronjob.clone());
+    // One command gives all its requests the same id. That of the root may have ended by now.
+    let is_of_same_command = |request: &RunRequest| {
+        root_cronjob.history.get().progress(&request.id).is_some()
+            || root_cronjob.policy().requests.iter().any(|own| own.id == request.id)
+    };
     let (mut members, mut affected, mut unstarted) = (Vec::new(), BTreeMap::new(), Times::new());
     for snapshot in levels(with_descendants(vec![root])).into_iter().flatten() {
         let (uid, upstreams) = (snapshot.cronjob.uid.clone(), snapshot.upstreams());
@@ -65,7 +73,7 @@ fn affected_backfills(
             })
         };
         let mut requests = snapshot.open_backfills();
-        requests.retain(|request| uid == root_uid || waits(request));
+        requests.retain(|request| is_of_same_command(request) || waits(request));
         if requests.is_empty() {
             continue;
         }

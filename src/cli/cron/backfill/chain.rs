@@ -3,17 +3,19 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 
 use super::wait::{self, Times};
 use crate::actions::{self, BackfillOptions};
-use crate::cli::cron::batch::{Batch, DoneLines};
+use crate::cli::cron::batch::{Batch, DoneLines, count};
 use crate::cli::cron::change::RequestArgs;
-use crate::cli::cron::outstanding::{PastRange, warn_of_unknown_dependents};
+use crate::cli::cron::outstanding::{PastRange, Question, describe_pause, require_dependents};
 use crate::cli::cron::session::Session;
-use crate::client::Selection;
+use crate::client::{CommandReporter, Selection};
 use crate::model::{Uid, WallTime};
 use crate::query::{CronJobSnapshot, levels, with_descendants};
+
+type Ranges = BTreeMap<Uid, RangeInclusive<WallTime>>;
 
 const NOTHING_REQUESTED: &str = "nothing was requested, because not all CronJobs of the chain can be backfilled";
 
@@ -21,13 +23,14 @@ pub(super) async fn execute(
     session: &Session,
     selection: &Selection,
     range: PastRange,
+    question: Question,
     request: &RequestArgs,
 ) -> anyhow::Result<()> {
     let root = session.snapshots_in_chains(selection).await?.pop().context("CronJob not found")?;
-    ensure!(root.neighbours.is_some(), "--with-dependents: cannot list the CronJobs of the namespace");
-    warn_of_unknown_dependents(session, std::slice::from_ref(&root));
+    require_dependents(session, std::slice::from_ref(&root))?;
     let range = range.of(session, &root)?;
     let (members, ranges) = ranges_of_chain(session, root, range).context(NOTHING_REQUESTED)?;
+    ask_about_paused(session, members.get(1..).unwrap_or_default(), question)?;
     let options = BackfillOptions { parameters: request.parameters(), together: ranges.keys().cloned().collect() };
 
     let batch = Batch::new(session, members.len(), DoneLines::Hidden);
@@ -56,12 +59,27 @@ pub(super) async fn execute(
     request.wait(session, wait::for_all(session, requested, Vec::new(), &times)).await
 }
 
-/// The CronJobs to backfill and their ranges, if `root` gets `range`.
+/// A pause stops no backfill, so the user has to agree to each paused one of the `dependents`.
+fn ask_about_paused(session: &Session, dependents: &[CronJobSnapshot], question: Question) -> anyhow::Result<()> {
+    let mut paused = 0;
+    for dependent in dependents {
+        if let Some(pause) = describe_pause(session, dependent) {
+            session.report.warning(format!("{}: {pause}", dependent.cronjob));
+            paused += 1;
+        }
+    }
+    if paused == 0 {
+        return Ok(());
+    }
+    question.ask(session, &format!("Backfill {} in spite of that?", count(paused)), "nothing was requested")
+}
+
+/// The CronJobs to backfill, beginning with `root`, and their ranges if `root` gets `range`.
 fn ranges_of_chain(
     session: &Session,
     root: CronJobSnapshot,
     range: RangeInclusive<WallTime>,
-) -> anyhow::Result<(Vec<CronJobSnapshot>, BTreeMap<Uid, RangeInclusive<WallTime>>)> {
+) -> anyhow::Result<(Vec<CronJobSnapshot>, Ranges)> {
     let root_uid = root.cronjob.uid.clone();
     let (mut members, mut ranges, mut times) = (Vec::new(), BTreeMap::new(), Times::new());
     for snapshot in levels(with_descendants(vec![root])).into_iter().flatten() {

@@ -8,7 +8,7 @@ use super::wait::{self, Times};
 use crate::actions::{self, BackfillOptions};
 use crate::cli::cron::batch::{Batch, DoneLines, count};
 use crate::cli::cron::change::RequestArgs;
-use crate::cli::cron::outstanding::{PastRange, Question, list_times, warn_of_unknown_dependents};
+use crate::cli::cron::outstanding::{PastRange, Question, describe_pause, list_times, require_dependents};
 use crate::cli::cron::session::Session;
 use crate::cli::terminal;
 use crate::client::{CommandReporter, Selection};
@@ -33,7 +33,7 @@ struct Found {
 impl Repetition {
     pub(super) async fn execute(&self, session: &Session, request: &RequestArgs) -> anyhow::Result<()> {
         let Found { chosen, mut left_out, times } = self.find(session).await?;
-        let doubtful = left_out.len();
+        let left_out_count = left_out.len();
         if chosen.is_empty() {
             terminal::note(format!("No CronJob in {} has outstanding times to run.", session.scope));
         } else if !self.has_names() {
@@ -54,10 +54,26 @@ impl Repetition {
         }
         let end = async {
             wait::for_all(session, requested, left_out, &times).await?;
-            ensure!(doubtful == 0, "the times of {} stay outstanding, because they were left out", count(doubtful));
+            ensure!(
+                left_out_count == 0,
+                "the times of {} stay outstanding, because they were left out",
+                count(left_out_count)
+            );
             Ok(())
         };
         request.wait(session, end).await
+    }
+
+    /// Why the times of a CronJob are run only if the user names it, and what to do.
+    fn why_not(&self, session: &Session, snapshot: &CronJobSnapshot) -> anyhow::Result<Option<String>> {
+        let command = |verb: &str, flags: &str| {
+            session.client.invocation.own(&format!("{verb} {}{flags}", snapshot.cronjob.arguments()))
+        };
+        if let Some(doubt) = snapshot.warning_of_done_work(session.as_of, self.range.of(session, snapshot)?) {
+            return Ok(Some(format!("{doubt}; see `{}`", command("explain", ""))));
+        }
+        let pause = describe_pause(session, snapshot);
+        Ok(pause.map(|pause| format!("{pause}. To run its times all the same: {}", command("backfill", " --failed"))))
     }
 
     fn has_names(&self) -> bool {
@@ -74,7 +90,7 @@ impl Repetition {
         let named = snapshots.iter().filter(|_| self.has_names());
         let named = BTreeSet::from_iter(named.map(|snapshot| snapshot.cronjob.uid.clone()));
         if self.with_dependents {
-            warn_of_unknown_dependents(session, &snapshots);
+            require_dependents(session, &snapshots)?;
             snapshots = with_descendants(snapshots);
         }
         let mut found = Found::default();
@@ -85,10 +101,8 @@ impl Repetition {
                 continue;
             }
             found.times.insert(uid, outstanding.times().collect());
-            let doubt = snapshot.warning_of_done_work(session.as_of, self.range.of(session, &snapshot)?);
-            if let Some(doubt) = doubt.filter(|_| !is_named) {
-                let explain = session.client.invocation.own(&format!("explain {}", snapshot.cronjob.arguments()));
-                session.report.warning(format!("{} is left out: {doubt}; see `{explain}`", snapshot.cronjob));
+            if !is_named && let Some(why) = self.why_not(session, &snapshot)? {
+                session.report.warning(format!("{} is left out: {why}", snapshot.cronjob));
                 found.left_out.push(snapshot);
                 continue;
             }

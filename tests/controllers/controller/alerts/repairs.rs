@@ -79,14 +79,19 @@ async fn an_outbreak_gets_one_backfill_for_all_its_victims_and_no_trigger() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failures_that_are_only_counted_get_one_backfill_too() {
-    let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob("0 0 1 1 *", "5s", json!({}))).await;
-    for index in 0..40 {
-        scene.add_period(&format!("sync-{index}"), None, "fail").await;
+async fn failures_without_a_known_cause_get_one_backfill_that_covers_earlier_messages() {
+    for victims in [8, 40] {
+        let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob("0 0 1 1 *", "5s", json!({}))).await;
+        for index in 0..victims {
+            scene.add_period(&format!("sync-{index}"), None, "fail").await;
+        }
+        scene.until("08:02:00").await;
+        assert!(
+            scene.all_posts().contains("`kubectl cron backfill --failed --all-namespaces`"),
+            "{}",
+            scene.all_posts()
+        );
+        assert!(scene.bodies("slack").iter().all(|body| body["text"].as_str().unwrap().len() <= 1890));
+        scene.end().await;
     }
-    scene.until("08:02:00").await;
-    let is_summary =
-        |post: &str| post.contains(" more:*\n") && post.contains("backfill --failed --all -n default --from");
-    assert!(is_summary(&scene.last_post()), "{}", scene.all_posts());
-    scene.end().await;
 }

@@ -156,3 +156,19 @@ async fn a_freeze_gives_one_post_each_time_and_delays_no_alert() {
     }
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_reminder_has_no_secret_and_is_not_posted_after_the_resumption() {
+    let scene = Scene::slow(Mode::Adopted, BATCH, daily(BATCH, json!({}))).await;
+    scene.until("09:00:00").await;
+    let note = json!({"by": "ops", "reason": "rotating password=hunter2hunter2"}).to_string();
+    let metadata = json!({"annotations": {"cronjob-controller.dev/suspend-note": note}});
+    BATCH.patch(&scene.world, json!({"metadata": metadata, "spec": {"suspend": true}})).await;
+    scene.until_day(2, "09:01:00").await;
+    let event = json!(scene.reminders()).to_string();
+    assert!(event.contains("rotating") && !event.contains("hunter2"), "{event}");
+    scene.api.edit(&scene.world, json!({"suspend": false})).await;
+    scene.until_day(2, "09:30:00").await;
+    assert_eq!(scene.chat(), NOTHING);
+    scene.end().await;
+}
