@@ -18,22 +18,29 @@ const MAX_NAMESPACES_BYTES: usize = 100;
 pub(super) fn backfill_step(victims: &[(&Notification, &Repair)]) -> Option<String> {
     let repair = victims.iter().map(|(_, repair)| Repair::clone(repair)).reduce(Repair::joined)?;
     let namespaces = BTreeSet::from_iter(victims.iter().map(|(notification, _)| &*notification.cronjob.namespace));
-    let namespace_list = Vec::from_iter(namespaces.iter().copied()).join(",");
-    let mut arguments = repair.arguments(&namespace_list);
-    if namespaces.len() > 1 || arguments.len() > MAX_NAMING_BYTES {
-        let is_short = namespace_list.len() <= MAX_NAMESPACES_BYTES;
-        let scope = if is_short { format!("--all -n {namespace_list}") } else { "--all-namespaces".to_owned() };
-        arguments = format!("backfill --failed {scope} --from {}", victims[0].0.local_time(repair.oldest));
+    let arguments = repair.arguments(namespaces.first()?);
+    if namespaces.len() == 1 && arguments.len() <= MAX_NAMING_BYTES {
+        return Some(step(&arguments));
     }
-    Some(step(&arguments))
+    Some(step(&format!("{} --from {}", in_namespaces(&namespaces), victims[0].0.local_time(repair.oldest))))
 }
 
 /// The line for a message whose `entries` have many CronJobs with outstanding times, but show no shared cause. Earlier
-/// messages may have had more, so its command selects all.
+/// messages may have had more, so its command selects all times in their namespaces.
 pub(super) fn general_backfill_step(entries: &[Entry]) -> Option<String> {
     let singles = entries.iter().filter(|entry| entry.report.is_none()).flat_map(|entry| &entry.notifications);
-    let victims = singles.filter(|notification| notification.repair.is_some() && !notification.is_deletion);
-    (victims.count() >= LARGE_FROM).then(|| step("backfill --failed --all-namespaces"))
+    let victims = Vec::from_iter(singles.filter(|it| it.repair.is_some() && !it.is_deletion));
+    let namespaces = victims.iter().map(|notification| &*notification.cronjob.namespace).collect();
+    (victims.len() >= LARGE_FROM).then(|| step(&in_namespaces(&namespaces)))
+}
+
+/// The arguments that select the outstanding times in `namespaces`, or in all if those are too many to list.
+fn in_namespaces(namespaces: &BTreeSet<&str>) -> String {
+    let list = Vec::from_iter(namespaces.iter().copied()).join(",");
+    if list.len() > MAX_NAMESPACES_BYTES {
+        return "backfill --failed --all-namespaces".to_owned();
+    }
+    format!("backfill --failed --all -n {list}")
 }
 
 fn step(arguments: &str) -> String {

@@ -87,7 +87,7 @@ async fn failures_without_a_known_cause_get_one_backfill_that_covers_earlier_mes
         }
         scene.until("08:02:00").await;
         assert!(
-            scene.all_posts().contains("`kubectl cron backfill --failed --all-namespaces`"),
+            scene.all_posts().contains("`kubectl cron backfill --failed --all -n default`"),
             "{}",
             scene.all_posts()
         );
