@@ -128,6 +128,7 @@ fn regression_seeds_pass() {
         (143, 24), // An exclusion was not passed on after an edit of a suspended CronJob in the middle of a chain.
         (158, 24), // A backfilled time from before an edit was repeated with the window of the former schedule.
         (171, 24), // An excluded time became outstanding while the upstream's backfill had yet to leave it out.
+        (279, 24), // A clock that stepped back behind an edit shortened the window of an older time.
     ]);
 }
 
