@@ -37,7 +37,7 @@ use super::limit::{Concurrency, Limit};
 use super::metrics::RequestMetrics;
 use super::permits::{Permit, Permits, RequestKind};
 use super::rate_limit::{RateLimit, RateLimiter};
-use super::slots::{LoadSignal, Outstanding, Slot, Slots};
+use super::slots::{LoadSignal, OpenRequest, Slot, Slots};
 use super::ticket::{Lane, Ticket};
 use super::trace::RequestTrace;
 use super::validity::Validity;
@@ -180,8 +180,8 @@ impl ApiClient {
     pub(super) fn begin<'a>(&'a self, ticket: Ticket<'a>, handover: Option<&'a Handover>) -> Box<Pending<'a>> {
         let client = &*self.inner;
         let trace = RequestTrace::new(&client.clock, &client.metrics, &ticket);
-        let outstanding = client.slots.add_outstanding(&ticket.namespace);
-        Box::new(Pending { client, ticket, handover, trace, _outstanding: outstanding })
+        let open = client.slots.open_request(&ticket.namespace);
+        Box::new(Pending { client, ticket, handover, trace, _open: open })
     }
 }
 
@@ -191,7 +191,7 @@ pub(super) struct Pending<'a> {
     pub(super) ticket: Ticket<'a>,
     handover: Option<&'a Handover>,
     pub(super) trace: RequestTrace<'a>,
-    _outstanding: Outstanding,
+    _open: OpenRequest,
 }
 
 impl<'a> Pending<'a> {

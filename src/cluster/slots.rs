@@ -7,7 +7,7 @@
 //!   current [`Limit`], except just after it was lowered: those already in flight finish, and the reserved slots stay
 //!   available.
 //! - A shared slot goes to the namespace with the fewest requests in flight, then to the earliest arrival.
-//! - A reserved slot goes to the namespace with the fewest [`Outstanding`] requests, then in the same order. That
+//! - A reserved slot goes to the namespace with the fewest [open requests](OpenRequest), then in the same order. That
 //!   namespace must have fewer requests in flight than there are free reserved slots, so one that hangs blocks no other.
 //! - Choosing the next request skips only namespaces that have requests in flight, however many are waiting.
 //! - A waiter can be dropped at any time without leaking a queue entry or a slot.
@@ -43,11 +43,11 @@ struct State {
     shared: usize,
     /// The number of reserved slots in use.
     reserved: usize,
-    /// Exactly the namespaces that have a request outstanding, in flight or waiting.
+    /// Exactly the namespaces that have an open request, in flight or waiting.
     tenants: BTreeMap<Arc<str>, Tenant>,
     /// The namespaces that wait, in the order in which they get a shared slot.
     queue: BTreeMap<QueueKey, Arc<str>>,
-    /// The same, first by their number of outstanding requests.
+    /// The same, first by their number of open requests.
     reserve_queue: BTreeMap<(usize, QueueKey), Arc<str>>,
     /// The arrival number of the last request.
     arrivals: u64,
@@ -56,13 +56,13 @@ struct State {
 #[derive(Debug, Default)]
 struct Tenant {
     in_flight: usize,
-    /// The number of its [`Outstanding`] values.
-    outstanding: usize,
+    /// The number of its [`OpenRequest`] values.
+    open_requests: usize,
     waiting: BTreeMap<Rank, (Lane, oneshot::Sender<Slot>)>,
 }
 
 /// Stands for one request of a namespace, wherever it waits, until it has its response.
-pub(super) struct Outstanding {
+pub(super) struct OpenRequest {
     slots: Arc<Slots>,
     tenant: Arc<str>,
 }
@@ -120,14 +120,14 @@ impl Slots {
         }
     }
 
-    pub(super) fn add_outstanding(self: &Arc<Self>, tenant: &Arc<str>) -> Outstanding {
-        self.state.lock().update_tenant(tenant, |tenant| tenant.outstanding += 1);
-        Outstanding { slots: self.clone(), tenant: tenant.clone() }
+    pub(super) fn open_request(self: &Arc<Self>, tenant: &Arc<str>) -> OpenRequest {
+        self.state.lock().update_tenant(tenant, |tenant| tenant.open_requests += 1);
+        OpenRequest { slots: self.clone(), tenant: tenant.clone() }
     }
 
-    /// Sets a namespace's number of outstanding requests, for a caller that counts them without [`Outstanding`].
-    pub(super) fn set_outstanding(&self, tenant: &Arc<str>, outstanding: usize) {
-        self.state.lock().update_tenant(tenant, |tenant| tenant.outstanding = outstanding);
+    /// Sets a namespace's number of open requests, for a caller that counts them without [`OpenRequest`].
+    pub(super) fn set_open_requests(&self, tenant: &Arc<str>, open_requests: usize) {
+        self.state.lock().update_tenant(tenant, |tenant| tenant.open_requests = open_requests);
     }
 
     /// Grants the free slots to the next waiters.
@@ -197,12 +197,12 @@ impl State {
         let tenant = self.tenants.entry(name.clone()).or_default();
         if let Some(key) = tenant.queue_key() {
             self.queue.remove(&key);
-            self.reserve_queue.remove(&(tenant.outstanding, key));
+            self.reserve_queue.remove(&(tenant.open_requests, key));
         }
         let result = change(tenant);
         if let Some(key) = tenant.queue_key() {
             self.queue.insert(key, name.clone());
-            self.reserve_queue.insert((tenant.outstanding, key), name.clone());
+            self.reserve_queue.insert((tenant.open_requests, key), name.clone());
         }
         if tenant.is_idle() {
             self.tenants.remove(name);
@@ -218,7 +218,7 @@ impl Tenant {
     }
 
     fn is_idle(&self) -> bool {
-        self.in_flight == 0 && self.outstanding == 0 && self.waiting.is_empty()
+        self.in_flight == 0 && self.open_requests == 0 && self.waiting.is_empty()
     }
 
     /// Removes the first waiting request and counts it as in flight.
@@ -229,9 +229,9 @@ impl Tenant {
     }
 }
 
-impl Drop for Outstanding {
+impl Drop for OpenRequest {
     fn drop(&mut self) {
-        self.slots.state.lock().update_tenant(&self.tenant, |tenant| tenant.outstanding -= 1);
+        self.slots.state.lock().update_tenant(&self.tenant, |tenant| tenant.open_requests -= 1);
     }
 }
 

@@ -214,8 +214,8 @@ impl EventTask {
     /// namespace would wait for a round of all busy ones at each step.
     fn rank_by_backlog(&self, namespace: &Arc<str>, permits: &Slots, writer: &Writer) {
         let batches = self.backlog.len_of(namespace);
-        permits.set_outstanding(namespace, batches);
-        writer.slots().set_outstanding(namespace, batches);
+        permits.set_open_requests(namespace, batches);
+        writer.slots().set_open_requests(namespace, batches);
     }
 
     async fn flush(&mut self, writer: &mut Writer) {

@@ -35,7 +35,7 @@ fn check(slots: &Slots, in_flight: usize, waiting: usize) {
     let (mut queue, mut reserve_queue) = (BTreeMap::new(), BTreeMap::new());
     for (name, tenant) in &state.tenants {
         if let Some(key) = tenant.queue_key() {
-            reserve_queue.insert((tenant.outstanding, key), name.clone());
+            reserve_queue.insert((tenant.open_requests, key), name.clone());
             queue.insert(key, name.clone());
         }
     }
@@ -109,12 +109,12 @@ fn during_a_burst_other_namespaces_get_several_reserved_slots_but_never_all() {
 }
 
 #[tokio::test]
-async fn a_reserved_slot_goes_first_to_the_namespace_with_the_fewest_outstanding_requests() {
+async fn a_reserved_slot_goes_first_to_the_namespace_with_the_fewest_open_requests() {
     let (slots, _held) = during_a_burst().await;
     let first = slots.enter(&ticket(Lane::Read, "a")).await;
     let _second = slots.enter(&ticket(Lane::Read, "b")).await;
     let (busy, quiet) = (ticket(Lane::Create, "busy"), ticket(Lane::Status, "quiet"));
-    let _outstanding = [&busy, &busy, &quiet].map(|ticket| slots.add_outstanding(&ticket.namespace));
+    let _open = [&busy, &busy, &quiet].map(|ticket| slots.open_request(&ticket.namespace));
     let (mut busy, mut quiet) = (Box::pin(slots.enter(&busy)), Box::pin(slots.enter(&quiet)));
     assert!(poll(&mut busy).is_none() && poll(&mut quiet).is_none());
     drop(first);
@@ -203,7 +203,7 @@ proptest::proptest! {
                 Op::Enter(tenant) => {
                     let (slots, ticket) = (slots.clone(), ticket(Lane::Create, &format!("t{tenant}")));
                     waiting.push(Box::pin(async move {
-                        let _outstanding = slots.add_outstanding(&ticket.namespace);
+                        let _open = slots.open_request(&ticket.namespace);
                         slots.enter(&ticket).await
                     }));
                 }
