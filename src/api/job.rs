@@ -252,7 +252,7 @@ fn reason_and_message(kind: &str, reason: &Value, message: &Value) -> (Box<str>,
     let text = |value: &Value| value.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
     let message = match text(message) {
         Some(message) => ClusterText::received(&message, MAX_MESSAGE_BYTES),
-        None => format!("The Job is {kind}").into(),
+        None => ClusterText::own_words(format!("The Job is {kind}")),
     };
     let reason = text(reason).unwrap_or_else(|| kind.to_owned());
     (shortened(reason, MAX_REASON_BYTES).into(), message)

@@ -8,7 +8,7 @@ use kube::Client;
 use kube::client::Body;
 
 use super::failure::{failure_from_response, transport_failure};
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, ClusterText};
 
 /// Sends a request and waits for the headers of a 2xx response. The body is left to the caller.
 ///
@@ -20,7 +20,7 @@ pub(crate) async fn open(client: &Client, request: Request<Body>) -> Result<Resp
     if response.status().is_success() {
         return match non_json_content_type(response.headers()) {
             Some(kind) => Err(ApiFailure {
-                message: format!("the response is {kind}, not JSON; it may come from a proxy").into(),
+                message: ClusterText::own_words(format!("the response is {kind}, not JSON; it may come from a proxy")),
                 ..ApiFailure::default()
             }),
             None => Ok(response),

@@ -9,7 +9,7 @@ use http::HeaderMap;
 use http::header::RETRY_AFTER;
 use serde::Deserialize;
 
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, ClusterText};
 
 /// Converts a response whose status is not 2xx. `Retry-After` is read only as a number of seconds, and zero is ignored.
 /// If both the header and the body ask for a delay, the longer one applies.
@@ -45,22 +45,31 @@ pub(crate) fn transport_failure(error: &dyn Error) -> ApiFailure {
         }
         source = error.source();
     }
-    ApiFailure { message: message.into(), ..ApiFailure::default() }
+    ApiFailure { message: ClusterText::own_words(message), ..ApiFailure::default() }
 }
 
 /// No response arrived within the `allowed` time.
 pub(crate) fn timeout_failure(allowed: Duration) -> ApiFailure {
-    ApiFailure { message: format!("no response within {} s", allowed.as_secs_f64()).into(), ..ApiFailure::default() }
+    ApiFailure {
+        message: ClusterText::own_words(format!("no response within {} s", allowed.as_secs_f64())),
+        ..ApiFailure::default()
+    }
 }
 
 /// No response arrived while this process was certain to hold the leader Lease.
 pub(crate) fn lease_timeout_failure() -> ApiFailure {
-    ApiFailure { message: "no response before the Lease could have expired".into(), ..ApiFailure::default() }
+    ApiFailure {
+        message: ClusterText::own_words("no response before the Lease could have expired"),
+        ..ApiFailure::default()
+    }
 }
 
 /// The leader gave up the request's connection before a response arrived.
 pub(crate) fn reconnect_failure() -> ApiFailure {
-    ApiFailure { message: "no response from an API server that has failed".into(), ..ApiFailure::default() }
+    ApiFailure {
+        message: ClusterText::own_words("no response from an API server that has failed"),
+        ..ApiFailure::default()
+    }
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::exchange::exchange;
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, ClusterText};
 use crate::telemetry::{Question, Reviewer, User, Verdict};
 
 const TOKEN_REVIEWS: &str = "/apis/authentication.k8s.io/v1/tokenreviews";
@@ -89,7 +89,7 @@ fn access_decision(status: SubjectAccessReviewStatus) -> Verdict {
 
 async fn post<T: Serialize, A: DeserializeOwned>(client: &Client, path: &str, review: &T) -> Result<A, ApiFailure> {
     let unreadable = |error: &dyn std::fmt::Display| ApiFailure {
-        message: format!("a review cannot be read: {error}").into(),
+        message: ClusterText::own_words(format!("a review cannot be read: {error}")),
         ..ApiFailure::default()
     };
     let body = serde_json::to_vec(review).map_err(|error| unreadable(&error))?;

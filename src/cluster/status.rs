@@ -88,11 +88,11 @@ fn reason_of(code: u16) -> &'static str {
 /// The message for a body that is not a `Status`.
 fn foreign_text(code: u16, body: &[u8]) -> ClusterText {
     if code == 404 {
-        return "the server could not find the requested resource".into();
+        return ClusterText::own_words("the server could not find the requested resource");
     }
     let text = String::from_utf8_lossy(body);
     match text.trim() {
-        "" => format!("the server responded with status {code}").into(),
+        "" => ClusterText::own_words(format!("the server responded with status {code}")),
         text => ClusterText::received(text, MAX_FOREIGN_TEXT),
     }
 }

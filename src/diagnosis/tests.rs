@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::pod::WirePod;
-use crate::model::{COMPLETION_INDEX, Job, ObjectKey};
+use crate::model::{COMPLETION_INDEX, ClusterText, Job, ObjectKey};
 
 fn at(second: u32) -> WallTime {
     "2026-03-02T08:00:00Z".parse::<WallTime>().unwrap() + chrono::TimeDelta::seconds(second.into())
@@ -45,7 +45,8 @@ fn job(reason: Option<&str>) -> JobObject {
         containers: "".into(),
         rules: [].into(),
         managed_by: None,
-        condition: reason.map(|reason| (reason.into(), "Job has reached the specified backoff limit".into())),
+        condition: reason
+            .map(|reason| (reason.into(), ClusterText::own_words("Job has reached the specified backoff limit"))),
     };
     let progress = Some(Box::new(progress));
     JobObject {

@@ -15,7 +15,7 @@ mod server;
 use serde_json::Value;
 
 use crate::api::{history_patch, status_and_history_patch};
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, ClusterText};
 use crate::reconcile::{ReconcileRequest, ReconcileResponse};
 
 /// The fuzz target `annotations`.
@@ -31,7 +31,7 @@ pub fn calendar(input: &[u8]) {
 }
 
 fn failure(code: u16, reason: &str) -> ApiFailure {
-    ApiFailure { code, reason: reason.into(), message: reason.into(), ..ApiFailure::default() }
+    ApiFailure { code, reason: reason.into(), message: ClusterText::own_words(reason), ..ApiFailure::default() }
 }
 
 /// The response of the right type for a `request` that ends in `failure`.

@@ -16,8 +16,8 @@ use crate::util::text::prefix;
 /// How much is kept beyond the part that is shown, so that a secret at the cut is still recognized.
 const BYTES_AFTER_CUT: usize = 400;
 
-/// A message that dereferences to its masked and shortened form. `From` is for the controller's own words, which are
-/// shown as they are.
+/// A message that dereferences to its masked and shortened form. It has no `From`, so that each caller has to say
+/// whose words they are.
 #[derive(Clone)]
 pub struct ClusterText(Source);
 
@@ -36,6 +36,12 @@ struct Received {
 }
 
 impl ClusterText {
+    /// The words of the controller or of one of its libraries, which are shown as they are. A message of the cluster
+    /// may be part of them only in its masked form.
+    pub fn own_words(text: impl Into<Box<str>>) -> Self {
+        Self(Source::Own(text.into()))
+    }
+
     /// A message from the cluster. The first `longest` bytes of it are shown, with the built-in rules applied.
     pub(crate) fn received(message: &str, longest: usize) -> Self {
         if message.is_empty() {
@@ -97,18 +103,6 @@ impl Deref for ClusterText {
 impl Default for ClusterText {
     fn default() -> Self {
         Self(Source::Own(Box::default()))
-    }
-}
-
-impl From<&str> for ClusterText {
-    fn from(own_words: &str) -> Self {
-        Self(Source::Own(own_words.into()))
-    }
-}
-
-impl From<String> for ClusterText {
-    fn from(own_words: String) -> Self {
-        Self(Source::Own(own_words.into()))
     }
 }
 

@@ -47,7 +47,7 @@ impl ApiFailure {
     pub fn withheld() -> Self {
         Self {
             reason: WITHHELD.into(),
-            message: "not sent: this process is not the leader".into(),
+            message: ClusterText::own_words("not sent: this process is not the leader"),
             retry_after: Some(WITHHELD_FOR),
             ..Self::default()
         }
@@ -56,7 +56,11 @@ impl ApiFailure {
     /// A request whose decision no longer stands, or that has made way for a run. That is no error: the object is
     /// reconciled again. Only a request that is safe to repeat is withdrawn after it was sent, and never a create.
     pub(crate) fn withdrawn() -> Self {
-        Self { reason: WITHDRAWN.into(), message: "the request was withdrawn".into(), ..Self::default() }
+        Self {
+            reason: WITHDRAWN.into(),
+            message: ClusterText::own_words("the request was withdrawn"),
+            ..Self::default()
+        }
     }
 
     pub(crate) fn is_withdrawn(&self) -> bool {
@@ -75,17 +79,17 @@ impl ApiFailure {
 
     /// A successful response that cannot be decoded, for the reason in `message`. A write may have been applied.
     pub fn unreadable(message: String) -> Self {
-        Self { reason: UNREADABLE.into(), message: message.into(), ..Self::default() }
+        Self { reason: UNREADABLE.into(), message: ClusterText::own_words(message), ..Self::default() }
     }
 
     /// A request could not be built, or its response is not from the API server.
     pub(crate) fn unusable(message: String) -> Self {
-        Self { message: message.into(), ..Self::default() }
+        Self { message: ClusterText::own_words(message), ..Self::default() }
     }
 
     /// There was no response that matches the request.
     pub fn no_answer() -> Self {
-        Self { message: "no response to this request".into(), ..Self::default() }
+        Self { message: ClusterText::own_words("no response to this request"), ..Self::default() }
     }
 
     /// Whether the object exists but cannot be decoded; see [`ApiFailure::unreadable`].

@@ -131,7 +131,8 @@ impl StepError {
         Self { text: failure.message.clone(), retry: Retry::Backoff, retry_after: failure.retry_after }
     }
 
-    pub(super) fn new(text: impl Into<ClusterText>, retry: Retry) -> Self {
-        Self { text: text.into(), retry, retry_after: None }
+    /// An error in the controller's own words.
+    pub(super) fn new(own_words: impl Into<Box<str>>, retry: Retry) -> Self {
+        Self { text: ClusterText::own_words(own_words), retry, retry_after: None }
     }
 }

@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn the_delay_doubles_unless_the_server_requests_one() {
         let (mut cleanup, now) = (CleanupState::default(), WallTime::UNIX_EPOCH);
-        let left = |retry_after| StepError { text: "".into(), retry: Retry::Backoff, retry_after };
+        let left = |retry_after| StepError { text: Default::default(), retry: Retry::Backoff, retry_after };
         let mut wait = |left: Option<StepError>| cleanup.retry_at(left.as_ref(), now).map(|at| at.timestamp_millis());
         let waits: Vec<_> = (0..300).filter_map(|_| wait(Some(left(None)))).collect();
         assert_eq!((&waits[..3], waits[299]), (&[5, 10, 20][..], 20_480));

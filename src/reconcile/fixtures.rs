@@ -8,8 +8,8 @@ use chrono::TimeDelta;
 use super::call::{Answer, Call, Next, Outcome};
 use super::{JobCache, Memory, Settings, Step};
 use crate::model::{
-    ApiFailure, CronJob, CronJobSpec, CronJobStatus, Finish, Flavor, Job, JobTemplate, ObjectKey, ObjectReference,
-    OwnerReference, Policy, Uid, WallTime, compare_versions, job_name,
+    ApiFailure, ClusterText, CronJob, CronJobSpec, CronJobStatus, Finish, Flavor, Job, JobTemplate, ObjectKey,
+    ObjectReference, OwnerReference, Policy, Uid, WallTime, compare_versions, job_name,
 };
 use crate::schedule::Zone;
 
@@ -94,7 +94,12 @@ pub(super) fn reference(job: &Job) -> ObjectReference {
 }
 
 pub(super) fn failure(reason: &str) -> ApiFailure {
-    ApiFailure { code: 500, reason: reason.into(), message: format!("it is {reason}").into(), ..ApiFailure::default() }
+    ApiFailure {
+        code: 500,
+        reason: reason.into(),
+        message: ClusterText::own_words(format!("it is {reason}")),
+        ..ApiFailure::default()
+    }
 }
 
 /// The inputs of a reconcile, and the state of the fake API server that responds to its requests.

@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 use super::call::Retry;
 use super::fixtures::{Scenario, at, child_of, failure, finished, reference, run};
 use super::rule_tests::{BOTH, creates, creation};
-use crate::model::{ApiFailure, Finish, Flavor, Job, ObjectKey, ObjectReference, Policy};
+use crate::model::{ApiFailure, ClusterText, Finish, Flavor, Job, ObjectKey, ObjectReference, Policy};
 
 #[test]
 fn own_run_readopted_not_if_it_is_scheduled_far_in_the_future() {
@@ -222,7 +222,8 @@ fn only_own_deleted_treats_a_failed_uid_precondition_as_deleted() {
         scenario.cronjob.spec.successful_limit = Some(0);
         scenario.jobs = vec![finished(Finish::Complete, run(flavor, 0))];
         let deletion: &'static str = format!("deleteJob ns/{}", run(flavor, 0).key.name).leak();
-        scenario.failing = vec![(deletion, ApiFailure { message: message.into(), ..failure("Conflict") })];
+        scenario.failing =
+            vec![(deletion, ApiFailure { message: ClusterText::own_words(message), ..failure("Conflict") })];
         let outcome = scenario.reconcile().outcome;
         assert_eq!((outcome.error, outcome.left_over, outcome.events.len()), (None, None, 0));
     }

@@ -12,7 +12,7 @@ use chrono::TimeDelta;
 use super::fixtures::{Scenario, at, child_of, failure, finished, reference, run};
 use super::ledger::Observation;
 use super::rule_tests::{BOTH, creates, creation};
-use crate::model::{ApiFailure, Finish, Flavor, Job, ObjectKey, Policy};
+use crate::model::{ApiFailure, ClusterText, Finish, Flavor, Job, ObjectKey, Policy};
 
 #[test]
 fn own_run_recorded_though_its_job_is_gone() {
@@ -53,7 +53,7 @@ fn own_run_recorded_though_the_status_write_failed_and_its_job_is_gone() {
 fn own_run_recorded_though_only_a_lookup_found_its_job() {
     for flavor in BOTH {
         let mut scenario = Scenario::new(flavor, 0);
-        let lost = ApiFailure { code: 0, message: "connection reset".into(), ..ApiFailure::default() };
+        let lost = ApiFailure { code: 0, message: ClusterText::own_words("connection reset"), ..ApiFailure::default() };
         scenario.failing = vec![(creation(0).leak(), lost)];
         assert_eq!(scenario.reconcile().reasons(), ["FailedCreate"]);
         scenario.failing.clear();
@@ -315,7 +315,7 @@ fn own_run_readopted_after_a_lost_response() {
     for flavor in BOTH {
         let mut scenario = Scenario::new(flavor, 0);
         scenario.cronjob.spec.policy = Policy::Forbid;
-        let lost = ApiFailure { code: 0, message: "connection reset".into(), ..ApiFailure::default() };
+        let lost = ApiFailure { code: 0, message: ClusterText::own_words("connection reset"), ..ApiFailure::default() };
         scenario.failing = vec![(creation(0).leak(), lost)];
         assert_eq!(scenario.reconcile().reasons(), ["FailedCreate"]);
 
@@ -361,7 +361,7 @@ fn own_run_readopted_after_a_lost_response_even_if_a_webhook_renamed_its_job() {
         let mut scenario = Scenario::new(flavor, 0);
         scenario.cronjob.spec.policy = Policy::Forbid;
         scenario.cronjob.spec.successful_limit = Some(0);
-        let lost = ApiFailure { code: 0, message: "connection reset".into(), ..ApiFailure::default() };
+        let lost = ApiFailure { code: 0, message: ClusterText::own_words("connection reset"), ..ApiFailure::default() };
         scenario.failing = vec![(creation(0).leak(), lost)];
         scenario.reconcile();
         scenario.failing.clear();
@@ -377,7 +377,8 @@ fn own_run_readopted_after_a_lost_response_even_if_a_webhook_renamed_its_job() {
 
 #[test]
 fn own_run_readopted_after_an_error_that_leaves_the_creation_uncertain() {
-    let rejection = |code, message: &str| ApiFailure { code, message: message.into(), ..ApiFailure::default() };
+    let rejection =
+        |code, message: &str| ApiFailure { code, message: ClusterText::own_words(message), ..ApiFailure::default() };
     let open = [500, 502, 503, 504].map(|code| (rejection(code, "timed out"), true));
     let webhook = rejection(500, "Internal error occurred: failed calling webhook");
     let clear =

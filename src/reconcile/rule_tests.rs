@@ -12,7 +12,8 @@ use super::memory::Memory;
 use super::watch::on_name_freed;
 use super::{Settings, Step};
 use crate::model::{
-    ApiFailure, CronJob, CronJobStatus, Cutoff, Finish, Flavor, Job, ObjectKey, OwnerReference, Policy, RunResult,
+    ApiFailure, ClusterText, CronJob, CronJobStatus, Cutoff, Finish, Flavor, Job, ObjectKey, OwnerReference, Policy,
+    RunResult,
 };
 use crate::schedule::{MissedCount, Zone};
 
@@ -315,7 +316,7 @@ fn unreadable_job_stays_also_where_it_is_to_be_replaced_or_may_be_an_own_run() {
 fn only_the_first_failed_create_event_is_tied_to_its_run() {
     for flavor in BOTH {
         let mut scenario = Scenario::new(flavor, 0);
-        let full = ApiFailure { code: 403, message: "exceeded quota".into(), ..ApiFailure::default() };
+        let full = ApiFailure { code: 403, message: ClusterText::own_words("exceeded quota"), ..ApiFailure::default() };
         scenario.failing = vec![(creation(0).leak(), full)];
         let mut emitted = || {
             scenario

@@ -27,7 +27,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::TaskTracker;
 
 use crate::clock::Clock;
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, ClusterText};
 use crate::util::bucket::Bucket;
 
 /// Maximum number of entries, including reviews in flight.
@@ -231,7 +231,7 @@ fn evict_if_full<V: Decision>(entries: &mut HashMap<ReviewKey, Entry<V>>, now: I
 }
 
 fn failed(message: &str) -> ApiFailure {
-    ApiFailure { message: message.into(), ..ApiFailure::default() }
+    ApiFailure { message: ClusterText::own_words(message), ..ApiFailure::default() }
 }
 
 impl<V: Clone> Inner<V> {

@@ -23,7 +23,7 @@ use crate::cluster::limit::Limit;
 use crate::cluster::metrics::{EventMetrics, LaneMetrics};
 use crate::cluster::slots::{Slot, Slots};
 use crate::cluster::ticket::{Lane, Ticket};
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, ClusterText};
 
 /// The number of attempts while the API server is unavailable, as in client-go.
 const MAX_ATTEMPTS: u32 = 12;
@@ -163,7 +163,7 @@ impl Write {
         let request = request.map_err(|e| ApiFailure {
             code: 400,
             reason: "BadRequest".into(),
-            message: e.to_string().into(),
+            message: ClusterText::own_words(e.to_string()),
             ..ApiFailure::default()
         })?;
         context.client.submit(&self.ticket(), request).await.map(|_body| ())

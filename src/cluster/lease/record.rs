@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use crate::model::{ApiFailure, ObjectReference, Uid, WallTime, micro_timestamp};
+use crate::model::{ApiFailure, ClusterText, ObjectReference, Uid, WallTime, micro_timestamp};
 
 pub(super) const API_VERSION: &str = "coordination.k8s.io/v1";
 
@@ -143,7 +143,7 @@ impl Lease {
 
 /// The failure for an unusable response. Its code is 0, as if no response had arrived.
 pub(super) fn unreadable(why: &str) -> ApiFailure {
-    ApiFailure { message: format!("the Lease cannot be read: {why}").into(), ..ApiFailure::default() }
+    ApiFailure { message: ClusterText::own_words(format!("the Lease cannot be read: {why}")), ..ApiFailure::default() }
 }
 
 #[cfg(test)]

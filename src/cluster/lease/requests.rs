@@ -18,7 +18,7 @@ use crate::cluster::failure::{failure_from_frame, timeout_failure};
 use crate::cluster::metrics::RequestMetrics;
 use crate::cluster::reflector::lines::Lines;
 use crate::cluster::reflector::wire::Frame;
-use crate::model::ApiFailure;
+use crate::model::{ApiFailure, ClusterText};
 
 /// How long the server is asked to keep a watch open.
 const WATCH_FOR: Duration = Duration::from_secs(600);
@@ -103,7 +103,10 @@ impl LeaseApi {
 }
 
 fn invalid_request(error: http::Error) -> ApiFailure {
-    ApiFailure { message: format!("cannot build the request: {error}").into(), ..ApiFailure::default() }
+    ApiFailure {
+        message: ClusterText::own_words(format!("cannot build the request: {error}")),
+        ..ApiFailure::default()
+    }
 }
 
 /// An open watch of one Lease.

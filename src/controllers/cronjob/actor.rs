@@ -401,7 +401,7 @@ mod tests {
     fn a_requested_requeue_is_kept_after_an_error_that_only_an_edit_can_fix() {
         let requeue_at = Some(WallTime::UNIX_EPOCH);
         let after = |retry: Option<reconcile::Retry>, requeue_at| {
-            let error = retry.map(|retry| StepError { text: "".into(), retry, retry_after: None });
+            let error = retry.map(|retry| StepError { text: Default::default(), retry, retry_after: None });
             next_of(&Outcome { error, ..Outcome::default() }, requeue_at, None)
         };
         assert_eq!(after(Some(reconcile::Retry::NextEdit), None), Next::done(None));

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::shared::Shared;
 use crate::cluster::{Check, Handover, SHORTEST_WAIT};
 use crate::engine::StepContext;
-use crate::model::{ApiFailure, CronJob, WallTime};
+use crate::model::{ApiFailure, ClusterText, CronJob, WallTime};
 use crate::reconcile::{Expiry, Present, Priority, Reconcile, ReconcileRequest, ReconcileResponse};
 
 /// Most responses arrive within this time, so the cache is rarely polled.
@@ -91,7 +91,7 @@ impl Shared {
                 while self.is_cached(cached) {
                     sleep(CHECK_CACHE_EVERY).await;
                 }
-                let message = "the watch has delivered another version".into();
+                let message = ClusterText::own_words("the watch has delivered another version");
                 return ApiFailure { reason: "Conflict".into(), message, ..ApiFailure::default() };
             }
         }

@@ -18,8 +18,8 @@ use crate::cluster::Handover;
 use crate::controllers::calendars::Calendars;
 use crate::controllers::cronjob::Calls;
 use crate::model::{
-    ApiFailure, CronJob, CronJobStatus, Cutoff, Job, NewJob, ObjectKey, ObjectReference, OwnerReference, Policy,
-    RunResult, WallTime,
+    ApiFailure, ClusterText, CronJob, CronJobStatus, Cutoff, Job, NewJob, ObjectKey, ObjectReference, OwnerReference,
+    Policy, RunResult, WallTime,
 };
 use crate::reconcile::{
     Context, CronJobValidity, JobCache, Memory, PORTION, Priority, Reconcile, ReconcileReport, ReconcileRequest,
@@ -292,7 +292,7 @@ fn simulate_create(
 }
 
 fn api_failure(code: u16, reason: &str) -> ApiFailure {
-    ApiFailure { code, reason: reason.into(), message: reason.into(), ..ApiFailure::default() }
+    ApiFailure { code, reason: reason.into(), message: ClusterText::own_words(reason), ..ApiFailure::default() }
 }
 
 impl ShadowPlan {

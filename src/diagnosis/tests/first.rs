@@ -111,7 +111,8 @@ fn an_index_that_has_recovered_is_not_the_cause() {
     // The successful retry is not cached, or the Job names the Pod.
     let (mut completed, mut policy) = (backoff(), job(Some("PodFailurePolicy")));
     completed.progress.as_mut().unwrap().completed = "0,2-9".into();
-    policy.progress.as_mut().unwrap().condition.as_mut().unwrap().1 = "Container main for pod /p-1-0 failed".into();
+    policy.progress.as_mut().unwrap().condition.as_mut().unwrap().1 =
+        ClusterText::own_words("Container main for pod /p-1-0 failed");
     for job in [completed, policy] {
         assert_eq!(cause(&job, &each(&[first(), second()])).to_string(), right);
     }

@@ -20,8 +20,8 @@ use super::requested::{on_requested_lookup, record_requested};
 use super::status::StatusDraft;
 use super::upkeep::report_deletion;
 use crate::model::{
-    ApiFailure, Environment, EventType, Job, JobResult, KeepOutput, NewJob, ObjectReference, Policy, Reason, RunResult,
-    SkipCause, WallTime,
+    ApiFailure, ClusterText, Environment, EventType, Job, JobResult, KeepOutput, NewJob, ObjectReference, Policy,
+    Reason, RunResult, SkipCause, WallTime,
 };
 use crate::plan::{RequestKind, RunId, load_zone};
 use crate::reconcile::call::{Retry, StepError};
@@ -186,7 +186,7 @@ fn on_replaced_deleted(
         Err(failure) if failure.is_withdrawn() => Break(decide_again(cx, starting)),
         Err(failure) => {
             on_failed_deletion(cx, job, JobResult::Replaced, &failure);
-            let text = format!("could not replace job {}", job.key).into();
+            let text = ClusterText::own_words(format!("could not replace job {}", job.key));
             Break(cx.outputs.fail(StepError { text, ..StepError::of(&failure) }))
         }
     }
@@ -329,7 +329,7 @@ fn on_existing(cx: &mut PhaseContext<'_, '_>, at: WallTime, response: ReconcileR
         }
         Err(failure) => {
             let text = (cx.inputs.profile.texts.existing_not_fetched)(failure.is_not_found(), &failure.message);
-            return Break(cx.outputs.fail(StepError { text: text.into(), ..StepError::of(&failure) }));
+            return Break(cx.outputs.fail(StepError { text: ClusterText::own_words(text), ..StepError::of(&failure) }));
         }
     };
     cx.drafts.memory.runs.note(at, Observation::LookedUp);

@@ -171,7 +171,8 @@ fn on_refreshed(
             return Continue(memory.on_live(&inputs.cached, live, inputs.now));
         }
         Err(failure) if failure.is_conflict() => {
-            outputs.outcome.error = Some(StepError::new(failure.message, Retry::Conflict));
+            outputs.outcome.error =
+                Some(StepError { text: failure.message, retry: Retry::Conflict, retry_after: None });
         }
         Err(failure) if !failure.is_not_found() => outputs.outcome.error = Some(StepError::of(&failure)),
         _ => memory.on_gone(&inputs.base, inputs.now),

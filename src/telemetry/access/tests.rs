@@ -8,6 +8,7 @@ use serde_json::Value;
 use tower::ServiceExt;
 
 use super::*;
+use crate::model::ClusterText;
 use crate::telemetry::{Exposition, Registry};
 
 /// Stands in for the API server and records each review. The token decides the result:
@@ -34,7 +35,9 @@ impl Reviewer for FakeReviewer {
         Box::pin(async move {
             match token.as_str() {
                 "good" | "denied" | "review-rejected" => Ok(Some(User { name: token, ..User::default() })),
-                "no-response" => Err(ApiFailure { message: "connection refused".into(), ..ApiFailure::default() }),
+                "no-response" => {
+                    Err(ApiFailure { message: ClusterText::own_words("connection refused"), ..ApiFailure::default() })
+                }
                 _ => Ok(None),
             }
         })

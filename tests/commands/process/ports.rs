@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::routing::get;
 use cronjob_controller::clock::Clock;
-use cronjob_controller::model::ApiFailure;
+use cronjob_controller::model::{ApiFailure, ClusterText};
 use cronjob_controller::telemetry::{
     Access, Certificate, CertificateSource, PortMetrics, Question, Registry, Reviewer, User, Verdict, serve,
 };
@@ -24,7 +24,9 @@ impl Reviewer for Book {
     fn whose(&self, token: String) -> BoxFuture<'static, Result<Option<User>, ApiFailure>> {
         Box::pin(async move {
             match token.as_str() {
-                "lost" => Err(ApiFailure { message: "connection refused".into(), ..ApiFailure::default() }),
+                "lost" => {
+                    Err(ApiFailure { message: ClusterText::own_words("connection refused"), ..ApiFailure::default() })
+                }
                 _ => Ok(Some(User { name: token, ..User::default() })),
             }
         })

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use chrono::TimeDelta;
-use cronjob_controller::model::{ApiFailure, CronJob, Flavor, Job, ObjectKey, OwnerReference, Uid, WallTime};
+use cronjob_controller::model::{
+    ApiFailure, ClusterText, CronJob, Flavor, Job, ObjectKey, OwnerReference, Uid, WallTime,
+};
 use cronjob_controller::reconcile::JobCache;
 
 /// `minutes` after 2024-03-01 10:00 UTC.
@@ -36,7 +38,7 @@ pub(crate) fn job(flavor: Flavor, name: &str, scheduled_time: Option<WallTime>) 
 }
 
 pub(crate) fn failure(code: u16, reason: &str) -> ApiFailure {
-    ApiFailure { code, reason: reason.into(), message: reason.into(), ..ApiFailure::default() }
+    ApiFailure { code, reason: reason.into(), message: ClusterText::own_words(reason), ..ApiFailure::default() }
 }
 
 #[derive(Clone)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 use cronjob_controller::jobs::{BELIEVED_FOR, Call, free, sweep_result};
-use cronjob_controller::model::{ApiFailure, BatchJob, Labels, Pod, Uid};
+use cronjob_controller::model::{ApiFailure, BatchJob, ClusterText, Labels, Pod, Uid};
 
 use crate::jobs::objects::{at, indexed, job, of_index, running, started, succeeded, terminating, untracked};
 use crate::jobs::server::{Server, failure};
@@ -128,7 +128,7 @@ fn a_pod_whose_create_got_no_response_is_not_created_again() {
     assert_eq!(world.step().calls, [""; 0]);
     // Who gave up waiting, for etcd or for the server, knows no more than that; who refuses has made nothing.
     let webhook = "Internal error occurred: failed calling webhook";
-    let of_webhook = ApiFailure { message: webhook.into(), ..failure(500, "InternalError") };
+    let of_webhook = ApiFailure { message: ClusterText::own_words(webhook), ..failure(500, "InternalError") };
     let open = [500, 502, 503, 504].map(|code| (failure(code, ""), 1));
     for (answer, asked) in open.into_iter().chain([(failure(403, "Forbidden"), 0), (of_webhook, 0)]) {
         let mut world = World::new(started(job(1, Some(1))), Vec::new());

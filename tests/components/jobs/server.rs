@@ -6,13 +6,18 @@ use std::sync::Arc;
 
 use cronjob_controller::jobs::{Answer, Call, IndexSet, PodAdditions, PodList, PodPatch};
 use cronjob_controller::model::{
-    ApiFailure, BatchJob, BatchJobStatus, ObjectKey, Pod, PodPhase, Uid, UncountedPods, WallTime,
+    ApiFailure, BatchJob, BatchJobStatus, ClusterText, ObjectKey, Pod, PodPhase, Uid, UncountedPods, WallTime,
 };
 
 use crate::jobs::objects::pod;
 
 pub(crate) fn failure(code: u16, reason: &str) -> ApiFailure {
-    ApiFailure { code, reason: reason.into(), message: format!("it is {reason}").into(), ..ApiFailure::default() }
+    ApiFailure {
+        code,
+        reason: reason.into(),
+        message: ClusterText::own_words(format!("it is {reason}")),
+        ..ApiFailure::default()
+    }
 }
 
 /// What a cache may show: the objects at one moment.
@@ -142,7 +147,7 @@ impl Server {
         if *wanted != uid {
             let message =
                 format!("Pod {key} is invalid: metadata.uid: Invalid value: \"{wanted}\": field is immutable");
-            return Err(ApiFailure { message: message.into(), ..failure(422, "Invalid") });
+            return Err(ApiFailure { message: ClusterText::own_words(message), ..failure(422, "Invalid") });
         }
         let patched = match patch {
             PodPatch::Untrack { version: Some(version), .. } if *version != before.resource_version => {
@@ -180,7 +185,7 @@ impl Server {
         let uid = self.by_key(key).ok_or_else(|| failure(404, "NotFound"))?;
         if uid != *wanted {
             let message = format!("the UID in the precondition ({wanted}) does not match the UID in record ({uid})");
-            return Err(ApiFailure { message: message.into(), ..failure(409, "Conflict") });
+            return Err(ApiFailure { message: ClusterText::own_words(message), ..failure(409, "Conflict") });
         }
         self.touch(&uid, |pod| pod.deletion_time = pod.deletion_time.or(Some(now)));
         Ok(())
@@ -191,7 +196,7 @@ impl Server {
             return Err(failure(409, "Conflict"));
         }
         if let Some(message) = (self.rejects)(&self.job, status) {
-            return Err(ApiFailure { message: message.into(), ..failure(422, "Invalid") });
+            return Err(ApiFailure { message: ClusterText::own_words(message), ..failure(422, "Invalid") });
         }
         if let Some(problem) = problem_of(&self.job, status) {
             panic!("the server refuses the status: {problem}\n{status:#?}");
