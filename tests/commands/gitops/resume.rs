@@ -97,8 +97,10 @@ async fn start_run_after_patch(State((client, due)): State<(kube::Client, String
     let (parts, body) = incoming.into_parts();
     let is_patch = parts.method == Method::PATCH;
     let body = Body::from(body.collect().await.unwrap().to_bytes());
-    let (response, body) = client.send(Request::from_parts(parts, body)).await.unwrap().into_parts();
+    let (mut response, body) = client.send(Request::from_parts(parts, body)).await.unwrap().into_parts();
     let body = body.collect_bytes().await.unwrap();
+    // The API server sends a large object in chunks, and this proxy sends it whole.
+    response.headers.remove(axum::http::header::TRANSFER_ENCODING);
     if is_patch {
         let path = "/apis/batch/v1/namespaces/default/cronjobs/task/status";
         request(&client, Method::PATCH, path, &json!({"status": {"lastScheduleTime": due}})).await.unwrap();

@@ -135,7 +135,8 @@ fn assumed_policies_and_open_requests_are_mentioned(plane: &ControlPlane) {
     assert_has(&list, "kube-public/new: a backfill or manual run is open");
     let paused = plane.cron(0, "pause new -n kube-public");
     plane.ctl(paused.split_once("To stop it: kubectl ").unwrap().1.trim());
-    assert_eq!(plane.annotation_keys("cronjob.batch/new -n kube-public"), ["cronjob-controller.dev/jitter"]);
+    let left = plane.annotation_keys("cronjob.batch/new -n kube-public");
+    assert_eq!(left, ["cronjob-controller.dev/jitter", "cronjob-controller.dev/suspend-note"]);
 }
 
 fn output_follows_kubectl(plane: &ControlPlane) {
