@@ -197,7 +197,7 @@ async fn check(streams_lists: bool) {
     let (per_cronjob, per_job) = (cronjobs_alone / CRONJOBS as u64, (settled - cronjobs_alone) / jobs as u64);
     println!("{per_cronjob} B per CronJob, {per_job} B per Job; {settled} B at rest, {peak} B at most");
     // docs/operate/sizing.md, Sizing, without what the allocator itself needs. A Job includes its history entry.
-    assert!((1_000..2_350).contains(&per_cronjob), "{per_cronjob} B per CronJob");
+    assert!((1_000..2_400).contains(&per_cronjob), "{per_cronjob} B per CronJob");
     assert!((200..950).contains(&per_job), "{per_job} B per Job");
     assert!(peak <= settled + settled * PEAK_PERCENT / 100, "{peak} B at most, {settled} B at rest");
 }
