@@ -187,9 +187,14 @@ impl Cluster {
         self.receiver.take()
     }
 
-    pub(super) async fn sample(&self, observer: &Observer) -> anyhow::Result<Sample> {
+    /// By the name of the process.
+    pub(super) fn usage(&self) -> anyhow::Result<BTreeMap<String, Usage>> {
         let processes = self.processes.iter().cloned().chain([("benchmark".to_owned(), std::process::id())]);
-        let usage = processes.map(|(name, pid)| Ok((name, usage(&[pid])?))).collect::<anyhow::Result<_>>()?;
+        processes.map(|(name, pid)| Ok((name, usage(&[pid])?))).collect()
+    }
+
+    pub(super) async fn sample(&self, observer: &Observer) -> anyhow::Result<Sample> {
+        let usage = self.usage()?;
         let kubelet = observer.kubelet_requests();
         let metrics = server_metrics(&self.admin).await?;
         let server_allocated_bytes = allocated_bytes(&metrics)?;

@@ -14,6 +14,7 @@ use kube::Client;
 use serde::{Deserialize, Serialize};
 
 use super::super::args::Args;
+use super::super::process::Usage;
 use super::super::report::Report;
 use super::super::world::{Extras, Schedule, World};
 use super::cluster::Cluster;
@@ -64,6 +65,10 @@ struct Record {
     /// The mean wait of our leader's requests, by stage.
     #[serde(default)]
     stage_waits_s: BTreeMap<String, f64>,
+    /// By process: its CPU time from the scheduled time until the end. The work is about the same in each run, so this
+    /// shows how fast the machine was.
+    #[serde(default)]
+    cpu_s: BTreeMap<String, f64>,
 }
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<Report> {
@@ -102,6 +107,9 @@ async fn measure(args: &Args, subject: Subject, round: usize) -> anyhow::Result<
     midnight.create(&cluster.clients().await?.requests).await?;
     eprintln!("{}: the burst is due at {due}", subject.name());
 
+    tokio::time::sleep(clock.until(due)).await;
+    let usage_before = cluster.usage()?;
+
     let deadline = due + MINUTE * (i32::from(args.sustained.minutes) + PATIENCE_MINUTES);
     loop {
         tokio::time::sleep(Duration::from_secs(2)).await;
@@ -111,7 +119,12 @@ async fn measure(args: &Args, subject: Subject, round: usize) -> anyhow::Result<
             if let Some(folder) = &args.logs {
                 cluster.keep_logs(&folder.join(format!("{}-{round}", subject.name().replace(' ', "-"))))?;
             }
-            return Ok(Record { stage_waits_s: cluster.mean_stage_waits().await?, ..record });
+            let spent = |(name, usage): (String, Usage)| {
+                let cpu_s = usage.cpu_s - usage_before[&name].cpu_s;
+                (name, cpu_s)
+            };
+            let cpu_s = cluster.usage()?.into_iter().map(spent).collect();
+            return Ok(Record { stage_waits_s: cluster.mean_stage_waits().await?, cpu_s, ..record });
         }
         let name = subject.name();
         anyhow::ensure!(clock.wall() < deadline, "{name}: a run is unfinished or the alert is missing at {deadline}");
@@ -210,6 +223,7 @@ impl Midnight {
             alert_s,
             alarms: cluster.take_alarms(),
             stage_waits_s: BTreeMap::new(),
+            cpu_s: BTreeMap::new(),
         })
     }
 

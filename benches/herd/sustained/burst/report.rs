@@ -5,6 +5,7 @@ use super::super::super::figures::{median, quantile, sorted};
 use super::super::super::plot::{Panel, panels};
 use super::super::super::report::{Report, Table, strings, title};
 use super::super::ledger::Wait;
+use super::super::record::OURS;
 use super::Record;
 
 /// The figures of one run in one table.
@@ -23,6 +24,7 @@ const OF_RUNS: [&str; 9] = [
     "counted p99 s",
 ];
 const STAGES: [&str; 4] = ["scheduler", "write_window", "lane", "response"];
+const PROCESSES: [&str; 5] = ["kube-apiserver", "etcd", "kube-controller-manager", "kube-scheduler", OURS];
 
 pub(super) fn report(args: &Args, records: &[Record]) -> Report {
     let table = |title, columns: &[&str], cells: &dyn Fn(&Record) -> Cells| {
@@ -33,6 +35,7 @@ pub(super) fn report(args: &Args, records: &[Record]) -> Report {
         Table { title, columns: strings(columns), rows: rows.collect() }
     };
     let stage_waits = |record: &Record| STAGES.map(|stage| record.stage_waits_s.get(stage).copied()).to_vec();
+    let cpu = |record: &Record| PROCESSES.map(|process| record.cpu_s.get(process).copied()).to_vec();
     let tables = vec![
         table("time-sensitive runs", &["due", "lost", "by a deadline", "quiet", "inside"], &lost_cells),
         table("plain Pods", &["Pods", "node p50 s", "node p99 s", "node max s"], &plain_pod_cells),
@@ -44,6 +47,7 @@ pub(super) fn report(args: &Args, records: &[Record]) -> Report {
         table("the burst", &OF_RUNS, &|record| run_cells(&record.burst, record.past_deadline)),
         table("the receiver", &["alarms", "alert s"], &|record| vec![Some(record.alarms as f64), record.alert_s]),
         table("mean wait of a request, s", &STAGES, &stage_waits),
+        table("CPU, s", &PROCESSES, &cpu),
     ];
     Report { title: title(args, &headline(records)), tables, ..Report::default() }
 }
