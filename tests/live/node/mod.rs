@@ -3,6 +3,7 @@
 //! `.ci/full node` starts the node and runs this test. The cases share one installation, because a second
 //! would compete for the same CronJobs. `CRONJOB_NODE_CASES=NAME,NAME` selects some of them.
 
+mod backfills;
 mod causes;
 pub(crate) mod client;
 mod defaults;

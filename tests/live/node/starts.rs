@@ -24,11 +24,16 @@ pub(crate) fn recording_cronjob(node: &Node, name: &str) -> Value {
         _ => {}
     }
     let job = json!({"fieldRef": {"fieldPath": "metadata.labels['batch.kubernetes.io/job-name']"}});
-    let pod = pod_spec(&mut cronjob);
+    pod_spec(&mut cronjob)["containers"][0]["env"] = json!([{"name": "JOB", "valueFrom": job}]);
+    mount_record(node, &mut cronjob);
+    cronjob
+}
+
+/// Mounts the directory of `node` at `/record`.
+pub(crate) fn mount_record(node: &Node, cronjob: &mut Value) {
+    let pod = pod_spec(cronjob);
     pod["volumes"] = json!([{"name": "record", "hostPath": {"path": node.directory()}}]);
     pod["containers"][0]["volumeMounts"] = json!([{"name": "record", "mountPath": "/record"}]);
-    pod["containers"][0]["env"] = json!([{"name": "JOB", "valueFrom": job}]);
-    cronjob
 }
 
 /// The scheduled time of each container that has started, in minutes since 1970 and in ascending order.

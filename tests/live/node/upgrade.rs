@@ -1,5 +1,6 @@
 //! From the last release, installed with its own chart, to this version, back, and to this version again. Throughout,
-//! CronJobs run every minute, one Job keeps running and one incident is open.
+//! CronJobs run every minute, one Job keeps running, one incident is open, times are outstanding and a backfill
+//! is in progress.
 
 use std::fs;
 
@@ -7,6 +8,7 @@ use chrono::Timelike;
 use cronjob_controller::clock::Clock;
 use serde_json::{Value, json};
 
+use crate::node::backfills::{self, OWING};
 use crate::node::client::{Node, has_condition, name};
 use crate::node::installation::{self, CHART, JOB_CONTROLLER, NAME, NAMESPACE, REPOSITORY};
 use crate::node::receiver::Receiver;
@@ -33,21 +35,29 @@ pub(crate) fn an_upgrade_and_a_rollback_lose_and_repeat_nothing(node: &Node) {
     run_released(&["trigger", "broken"]);
     let alert = node.wait_for("the alert", || receiver.messages().into_iter().next());
     assert!(alert.contains("`upgrade/broken` *failed*"), "{alert}");
+    backfills::begin(node, &run_released);
     wait_for_containers(node, &SCHEDULED, next_minute());
 
     let upgrade = ["upgrade", NAME, CHART, "--reset-then-reuse-values", "--set-string=image.tag=upgraded"];
-    for (command, image) in [(&upgrade[..], &new_image), (&["rollback", NAME, "1"], &old_image), (&upgrade, &new_image)]
-    {
+    let steps = [(&upgrade[..], &new_image), (&["rollback", NAME, "1"], &old_image), (&upgrade, &new_image)];
+    for (step, (command, image)) in steps.into_iter().enumerate() {
         wait_for_the_end_of_a_minute(node);
         system.helm(command);
+        // One run of the backfill ends while the replicas are replaced, and one under the new leader.
+        backfills::end_runs(node, 2 * step + 1);
         installation::wait_for_replicas(node, image);
         wait_for_one_watchdog(&system, image);
         wait_for_containers(node, &SCHEDULED, next_minute());
-        assert_only_broken_fails(&run_released(&["list", "--output=json"]));
-        assert_only_broken_fails(&node.cron(&["list", "--output=json"]).0);
+        backfills::end_runs(node, 2 * step + 2);
+        backfills::assert_progress(node, 2 * step + 2);
+        for listing in [run_released(&["list", "--output=json"]), node.cron(&["list", "--output=json"]).0] {
+            assert_health(&listing);
+            backfills::assert_times_are_kept(&listing);
+        }
         assert_eq!(receiver.messages(), std::slice::from_ref(&alert));
     }
 
+    backfills::finish(node);
     finish_the_slow_job(node);
     assert_every_run_is_recorded_once(node);
     run_released(&["trigger", "broken", "--wait", "--env", "CODE=0"]);
@@ -110,12 +120,16 @@ fn create_cronjobs(node: &Node) {
     }
 }
 
-fn assert_only_broken_fails(listing: &str) {
+fn assert_health(listing: &str) {
     let listing: Value = listing.parse().unwrap();
     let items = listing["items"].as_array().unwrap();
-    assert_eq!(items.len(), SCHEDULED.len() + 2, "{listing}");
+    assert_eq!(items.len(), SCHEDULED.len() + 4, "{listing}");
     for item in items {
-        let expected: &[&str] = if item["name"] == "broken" { &["Failing"] } else { &["Healthy", "Waiting"] };
+        let expected: &[&str] = match item["name"].as_str() {
+            Some("broken") => &["Failing"],
+            Some(OWING) => &["Incomplete"],
+            _ => &["Healthy", "Waiting"],
+        };
         assert!(expected.iter().any(|health| item["health"] == *health), "{item}");
     }
 }
