@@ -31,6 +31,11 @@ pub(super) const MIDNIGHT: &str = "1 10 * * *";
 pub(super) const AFTER_MIDNIGHT: &str = "2 10 * * *";
 pub(super) const EVERY_MINUTE: &str = "* * * * *";
 
+/// The images whose Pods do not succeed.
+pub(super) const FAILS: &str = "fails";
+pub(super) const HANGS: &str = "hangs";
+pub(super) const LACKS_SECRET: &str = "lacks-secret";
+
 /// The API server takes `service_ms` for each of the controller's writes, one at a time, and is `latency_ms` away.
 pub(super) async fn world_with_server(service_ms: u64, latency_ms: u64) -> World {
     let mut world = World::new();
@@ -85,6 +90,10 @@ impl CronJobs {
 
     pub(super) fn with_job_spec(self, spec: Value) -> Self {
         self.with_spec(json!({"jobTemplate": {"spec": spec}}))
+    }
+
+    pub(super) fn with_image(self, image: &str) -> Self {
+        self.with_job_spec(json!({"template": {"spec": {"containers": [{"name": "c", "image": image}]}}}))
     }
 
     pub(super) fn with_annotation(mut self, name: &str, value: &str) -> Self {
@@ -235,9 +244,21 @@ async fn run_pod(client: kube::Client, pod: Value) {
             assert_eq!(failure["reason"], "NotFound");
         }
     };
-    write(json!({"phase": "Running", "conditions": [{"type": "PodScheduled", "status": "True"}]})).await;
+    let scheduled = json!([{"type": "PodScheduled", "status": "True"}]);
+    let image = pod["spec"]["containers"][0]["image"].as_str().unwrap();
+    if image == LACKS_SECRET {
+        let waiting = json!({"reason": "CreateContainerConfigError", "message": "secret \"db\" not found"});
+        let container = json!({"name": "c", "image": image, "imageID": "", "ready": false, "restartCount": 0,
+            "state": {"waiting": waiting}});
+        return write(json!({"conditions": scheduled, "containerStatuses": [container]})).await;
+    }
+    write(json!({"phase": "Running", "conditions": scheduled})).await;
     sleep(seconds(POD_SECONDS.unsigned_abs())).await;
-    write(json!({"phase": "Succeeded"})).await;
+    match image {
+        HANGS => {}
+        FAILS => write(json!({"phase": "Failed"})).await,
+        _ => write(json!({"phase": "Succeeded"})).await,
+    }
 }
 
 async fn watch(client: &kube::Client, path: &str) -> impl Stream<Item = WatchEvent<Value>> + use<> {
