@@ -234,9 +234,11 @@ impl State {
         if let Some((200..300, latency)) = permit.response {
             let lowest = self.idle_latencies.entry(row).or_insert(latency);
             *lowest = latency.min(*lowest);
-            if matches!(row, Row::CreateJob | Row::CreatePod) {
-                self.burst.on_created(now);
-            }
+        }
+        match (row, permit.response) {
+            (Row::CreateJob | Row::CreatePod, Some((200..300, _))) => self.burst.on_created(now),
+            (Row::CreateJob | Row::CreatePod, Some((403, _))) => self.burst.on_rejected(&permit.namespace),
+            _ => {}
         }
         let idle_latency = self.idle_latencies.get(&row).copied().unwrap_or_default();
         self.update(&permit.namespace, permit.kind, |flow| flow.release(permit, idle_latency, now));
@@ -263,11 +265,8 @@ fn for_each_position(namespace: &Arc<str>, flows: &Flows, mut visit: impl FnMut(
         for line in Line::ALL {
             for source in Source::ALL {
                 if let Some(position) = flow.position(line, source, backlog) {
-                    visit(
-                        ListKey { namespace: namespace.clone(), kind, line, yields: flow.yields(line) },
-                        source,
-                        position,
-                    );
+                    let list = ListKey { namespace: namespace.clone(), kind, line, yields: flow.yields(line) };
+                    visit(list, source, position);
                 }
             }
         }
@@ -341,7 +340,8 @@ impl Waiter<'_> {
                 return Some(permit);
             }
             let now = permits.clock.mono();
-            let may_yield = now < end && ticket.is_bookkeeping.is_some_and(|holds| holds());
+            let has_rejected_create = permits.state.lock().burst.has_rejected_create(&ticket.namespace);
+            let may_yield = now < end && !has_rejected_create && ticket.is_bookkeeping.is_some_and(|holds| holds());
             if !may_yield {
                 permits.state.lock().update(&ticket.namespace, ticket.kind(), |flow| flow.stop_yielding(*rank, now));
             }

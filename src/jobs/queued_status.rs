@@ -44,27 +44,25 @@ impl QueuedStatus<'_> {
         without_active_pods == *stored
     }
 
-    /// Whether the Job goes well and needs nothing more from the controller than to be counted. The Job's next reconcile
-    /// waits for this write, so it must have no Pod to create or delete (rule `starts-before-bookkeeping`).
+    /// Whether the Job goes well, and nothing waits for this write (rule `starts-before-bookkeeping`). The Job's next
+    /// reconcile does, so that must have no Pod to create, delete or count.
     pub(crate) fn is_bookkeeping(&self, pods: &[Arc<Pod>], now: WallTime) -> bool {
         let has_trouble = |pod: &Arc<Pod>| pod.phase == PodPhase::Failed || pod.deleting() || restarts(pod) > 0;
         if self.status.failed > 0 || pods.iter().any(has_trouble) {
             return false;
         }
-        // Under a success policy, the end of one Pod can stop the others.
-        if self.base.spec.success_policy.is_some() || !self.has_all_pods() {
-            return false;
+        // No reconcile follows the first, and the second is about to be withdrawn.
+        if self.status.is_true(condition::COMPLETE) || self.is_outdated(pods) {
+            return true;
         }
-        let is_success = |name: &str| matches!(name, condition::SUCCESS_CRITERIA_MET | condition::COMPLETE);
-        self.status.conditions.iter().all(|condition| is_success(&condition.condition_type)) && !self.has_timed_out(now)
+        let has_pod_to_count = pods.iter().any(|pod| pod.tracked && is_finished(pod));
+        !has_pod_to_count && self.tells_only_of_active_pods() && self.has_all_pods() && !self.has_timed_out(now)
     }
 
     /// Whether the Job completes if its present Pods succeed.
     fn has_all_pods(&self) -> bool {
         let (spec, status) = (&self.base.spec, self.status);
-        let recorded = status.uncounted.as_ref().map_or(0, |lists| count(lists.succeeded.len()));
-        let pods = status.active.saturating_add(status.succeeded).saturating_add(recorded);
-        pods >= spec.completions.unwrap_or(spec.parallelism)
+        status.active.saturating_add(status.succeeded) >= spec.completions.unwrap_or(spec.parallelism)
     }
 
     fn has_timed_out(&self, now: WallTime) -> bool {
@@ -81,7 +79,7 @@ mod tests {
     use super::super::conditions;
     use super::super::fixtures::{at, ended, job, running, terminating};
     use super::*;
-    use crate::model::{ConditionStatus, ContainerStatus, SuccessRule, UncountedPods};
+    use crate::model::{ConditionStatus, ContainerStatus, UncountedPods};
 
     /// The first status of a Job with this many active Pods.
     fn started(active: i32) -> BatchJobStatus {
@@ -143,13 +141,22 @@ mod tests {
     }
 
     #[test]
-    fn a_status_is_no_bookkeeping_if_the_job_may_have_pods_to_create_or_delete() {
-        let (mut in_waves, mut with_leader, mut timed_out, mut in_time) = (job(), job(), job(), job());
+    fn a_status_is_no_bookkeeping_if_the_job_has_pods_to_create_or_delete() {
+        let (mut in_waves, mut timed_out, mut in_time) = (job(), job(), job());
         in_waves.spec.completions = Some(2);
-        with_leader.spec.success_policy = Some(vec![SuccessRule::default()]);
         timed_out.spec.active_deadline_s = Some(60);
         in_time.spec.active_deadline_s = Some(61);
-        let jobs = [in_waves, with_leader, timed_out, in_time];
-        assert_eq!(jobs.map(|job| is_bookkeeping(&job, &started(1), running("a"))), [false, false, false, true]);
+        let jobs = [in_waves, timed_out, in_time];
+        assert_eq!(jobs.map(|job| is_bookkeeping(&job, &started(1), running("a"))), [false, false, true]);
+    }
+
+    /// Each of those writes would otherwise add its own wait before the Job is complete.
+    #[test]
+    fn the_statuses_between_the_ends_of_two_pods_are_no_bookkeeping() {
+        let mut parallel = job();
+        (parallel.spec.parallelism, parallel.spec.completions) = (2, Some(2));
+        assert!(is_bookkeeping(&parallel, &started(2), running("a")));
+        assert!(!is_bookkeeping(&parallel, &started(2), succeeded("a")));
+        assert!(!is_bookkeeping(&parallel, &BatchJobStatus { succeeded: 1, ..started(1) }, running("b")));
     }
 }

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use super::RequestKind;
 use crate::cluster::Ticket;
 
-/// With this many waiting runs, a namespace has a backlog of its own.
-const BACKLOG: usize = 2;
+/// With this many waiting runs, a namespace has a backlog of its own. One with fewer waits only for those of others.
+const BACKLOG: usize = 5;
 /// Starts advance while [`ADVANCING_CREATES`] have succeeded within this time.
 const RECENT: Duration = Duration::from_secs(3);
 /// Slower creates wait for a webhook, and would gain nothing. This is below the minimum rate of the scheduler queue,
@@ -45,6 +45,9 @@ pub(super) struct Burst {
     /// The namespaces that have had a backlog in this burst. They stay until its end, because the bookkeeping of the
     /// first namespaces would otherwise delay the starts of the last.
     namespaces: BTreeSet<Arc<str>>,
+    /// The namespaces in which a create has been rejected in this burst. Their runs may wait for a quota, in which only
+    /// the bookkeeping of earlier runs makes room.
+    rejected: BTreeSet<Arc<str>>,
     /// When the last creates succeeded, oldest first.
     created: VecDeque<Instant>,
 }
@@ -64,6 +67,7 @@ impl Burst {
         self.waiting_starts -= 1;
         if self.waiting_starts == 0 {
             self.namespaces.clear();
+            self.rejected.clear();
         }
         let Start::Run(namespace) = start else { return };
         let Some(runs) = self.waiting_runs.get_mut(namespace) else { return };
@@ -80,8 +84,19 @@ impl Burst {
         self.created.push_back(now);
     }
 
+    pub(super) fn on_rejected(&mut self, namespace: &Arc<str>) {
+        if self.waiting_starts > 0 {
+            self.rejected.insert(namespace.clone());
+        }
+    }
+
+    pub(super) fn has_rejected_create(&self, namespace: &str) -> bool {
+        self.rejected.contains(namespace)
+    }
+
+    /// Whether the bookkeeping of `namespace` yields to this burst.
     pub(super) fn includes(&self, namespace: &str) -> bool {
-        self.namespaces.contains(namespace)
+        self.namespaces.contains(namespace) && !self.has_rejected_create(namespace)
     }
 
     /// Whether starts wait, and others succeed quickly.

@@ -156,8 +156,7 @@ fn a_job_in_our_job_controllers_queue_is_waiting_and_any_other_without_a_pod_is_
     let ours = with_unstarted_job(Case::ours().spec("schedule", "0 8,9 * * *").annotated("max-duration", "2m"));
     let Explanation { run, advice, .. } = ours.explain("09:30", "09:00");
     assert!(matches!(&advice[..], [only] if only.text.starts_with("Wait for its turn")), "{advice:?}");
-    let run = run.unwrap();
-    assert_eq!((run.reason.as_deref(), run.message.as_deref()), (Some("Queued"), Some(job_queue::FOR_TURN)));
+    assert_eq!(run.unwrap().reason.as_deref(), Some("Queued"));
     assert_eq!(health(&ours, "09:30", None), Health::Waiting);
     assert_eq!(health(&ours, "09:30", Some(&["09:00"])), Health::Waiting);
     assert_eq!(health(&ours, "10:00", Some(&["09:00"])), Health::Blocked);
@@ -167,4 +166,21 @@ fn a_job_in_our_job_controllers_queue_is_waiting_and_any_other_without_a_pod_is_
     let mut started = ours;
     started.jobs.last_mut().unwrap()["status"] = json!({"startTime": at("09:01")});
     assert_eq!(health(&started, "09:06", None), Health::Blocked);
+}
+
+#[test]
+fn a_job_without_a_status_is_said_to_lack_a_pod_only_if_its_pods_show_that() {
+    let case = with_unstarted_job(Case::ours().spec("schedule", "0 8,9 * * *"));
+    let message = |evidence: &Evidence| {
+        let explanation = case.snapshot().explain(as_of("09:02"), Some(at("09:00")), evidence);
+        explanation.run.unwrap().message.unwrap()
+    };
+    assert_eq!(message(&Evidence::default()), job_queue::FOR_TURN_OR_STATUS);
+
+    let mut without_pods = Evidence::default();
+    without_pods.add_pods(&"09:00".into(), Vec::new());
+    assert_eq!(message(&without_pods), job_queue::FOR_TURN);
+
+    let succeeded = super::done_work::with_pods(&[("09:00", json!({"phase": "Succeeded"}))]);
+    assert_eq!(message(&succeeded), "Its Pod has succeeded, and the Job's status does not show that yet");
 }

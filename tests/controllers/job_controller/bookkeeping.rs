@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::backlog::{Announced, elect, restart_with_all_controllers, restart_with_receiver};
 use super::case::{Bounds, Case, runs};
-use super::crowd::{CronJobs, FAILS, HANGS, LACKS_SECRET, MIDNIGHT, world_with_server};
+use super::crowd::{CronJobs, FAILS, HANGS, LACKS_SECRET, MIDNIGHT, POD_SECONDS, world_with_server};
 use crate::job_controller::world::*;
 
 const EVERY_FIVE_MINUTES: &str = "1-59/5 * * * *";
@@ -94,6 +94,19 @@ async fn waves_pools_and_chains_are_no_later_inside_or_outside_a_burst() {
         runs("chain/fourth", 1).within(73, 92),
         runs("chain/fifth", 1).within(93, 112),
     ]);
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn the_jobs_of_a_namespace_with_four_runs_are_counted_while_the_burst_starts() {
+    let kinds = [burst(100), CronJobs::new("few", 3, 4, MIDNIGHT)];
+    let case = Case::start(world_with_server(BUSY_MS, 0).await, &kinds).await;
+    case.pass_until(4, 0).await;
+    for run in case.nodes.runs("few", "c") {
+        let counted_s = (run.completed.unwrap() - run.bound[0]).num_seconds() - POD_SECONDS;
+        assert!(counted_s <= 5, "{run:?}");
+    }
+    assert_eq!(case.nodes.runs("few", "c").len(), 12);
 }
 
 /// The seconds from the scheduled time until the receiver was told of the CronJob `name`.

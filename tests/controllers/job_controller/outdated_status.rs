@@ -107,3 +107,14 @@ async fn starts_with_first_pod() {
     assert_eq!(world.why("j", "FailureTarget").0, "DeadlineExceeded");
     world.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_job_without_a_status_completes_although_it_is_suspended_after_its_pod_has_succeeded() {
+    let world = with_blocked_statuses().await;
+    let pods = start_job(&world, json!({})).await;
+    world.succeed(&pods[0]).await;
+    world.patch("j", json!({"spec": {"suspend": true}})).await;
+    world.pass(BLOCKED_S).await;
+    assert_eq!(world.conditions("j"), ["SuccessCriteriaMet", "Complete"]);
+    world.end().await;
+}

@@ -32,7 +32,8 @@ impl Scene {
     /// The last status of the namespaces `busy` and `quiet` has taken `latency`.
     async fn new(latency: Duration) -> Self {
         let permits = permits();
-        let starts = Vec::from(["busy", "busy", "quiet"].map(|namespace| permits.add_waiting_run(&namespace.into())));
+        let runs = ["busy"; 5].into_iter().chain(["quiet"; 4]);
+        let starts = runs.map(|namespace| permits.add_waiting_run(&namespace.into())).collect();
         create_pods(&permits, 60).await;
         permits.acquire(&ticket(STATUS, "earlier")).await.finish(200, IDLE);
         for namespace in ["busy", "quiet"] {
@@ -94,7 +95,7 @@ async fn a_namespace_stays_in_the_burst_until_no_start_waits() {
     drop(last_start);
     assert_eq!(scene.wait_s(request, 40).await, 1);
 
-    let _next_burst = ["other"; 2].map(|namespace| scene.permits.add_waiting_run(&namespace.into()));
+    let _next_burst = ["other"; 5].map(|namespace| scene.permits.add_waiting_run(&namespace.into()));
     assert_eq!(scene.wait_of(bookkeeping("busy", ALWAYS), 40).await, 0);
 }
 
@@ -108,4 +109,15 @@ async fn a_request_stops_yielding_within_a_second_once_something_waits_for_it() 
     assert!((&mut request).now_or_never().is_none());
     is_awaited.store(true, Ordering::Relaxed);
     assert_eq!(scene.wait_s(request, 40).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_namespace_stops_yielding_once_a_quota_may_have_rejected_its_create() {
+    let scene = Scene::new(BUSY).await;
+    let status = bookkeeping("busy", ALWAYS);
+    let mut request = scene.permits.acquire(&status).boxed();
+    assert!((&mut request).now_or_never().is_none());
+    scene.permits.acquire(&ticket(JOBS, "busy")).await.finish(403, IDLE);
+    assert_eq!(scene.wait_s(request, 40).await, 1);
+    assert_eq!(scene.wait_of(bookkeeping("busy", ALWAYS), 40).await, 0);
 }
