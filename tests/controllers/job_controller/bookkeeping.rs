@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::backlog::{Announced, elect, restart_with_all_controllers, restart_with_receiver};
 use super::case::{Bounds, Case, runs};
-use super::crowd::{CronJobs, FAILS, HANGS, LACKS_SECRET, MIDNIGHT, POD_SECONDS, world_with_server};
+use super::crowd::{CronJobs, FAILS, HANGS, LACKS_SECRET, MIDNIGHT, POD_SECONDS, Run, world_with_server};
 use crate::job_controller::world::*;
 
 const EVERY_FIVE_MINUTES: &str = "1-59/5 * * * *";
@@ -115,15 +115,14 @@ fn alert_s(case: &Case, announced: &Announced, name: &str) -> i64 {
     (announced.lock().unwrap()[&Some(format!("{name}0"))] - scheduled).num_seconds()
 }
 
-/// Most of these CronJobs start early, so their Pods end while the burst still waits.
+/// These CronJobs start early, so their Pods end while the burst still waits.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn failures_retries_and_time_limits_are_no_later_inside_a_burst() {
+async fn failures_and_time_limits_are_no_later_inside_a_burst() {
     let mut world = world_with_server(BUSY_MS, 0).await;
     let announced = restart_with_receiver(&mut world).await;
     let kinds = [
         one("busy", "afails").with_image(FAILS).with_job_spec(json!({"backoffLimit": 0})),
-        one("busy", "aretries").with_image(FAILS).with_job_spec(json!({"backoffLimit": 1})),
         one("busy", "ahangs").with_image(HANGS).with_job_spec(json!({"activeDeadlineSeconds": 10})),
         one("busy", "astuck").with_image(LACKS_SECRET),
         one("busy", "alimited").with_annotation("max-duration", "1m"),
@@ -133,19 +132,30 @@ async fn failures_retries_and_time_limits_are_no_later_inside_a_burst() {
     case.pass_until(6, 0).await;
     case.assert_within(&[
         runs("busy/afails", 1).within(2, 0).unfinished(1).failed(1),
-        runs("busy/aretries", 1).within(3, 0).unfinished(1).failed(1),
-        runs("busy/ahangs", 1).within(61, 0).unfinished(1).failed(1),
+        runs("busy/ahangs", 1).within(3, 0).unfinished(1).failed(1),
         runs("busy/astuck", 1).within(2, 0).unfinished(1),
-        runs("busy/alimited", 1).within(4, 46),
-        runs("busy/daily", 1000).within(91, 138),
+        runs("busy/alimited", 1).within(4, 24),
+        runs("busy/daily", 1000).within(90, 138),
     ]);
-    let retry_s = case.nodes.runs("busy", "aretries")[0].bound[1].num_seconds();
-    assert!(retry_s <= 20, "{retry_s} s");
-    for (name, limit_s) in [("afails", 21), ("aretries", 93), ("ahangs", 140), ("astuck", 55)] {
+    for (name, limit_s) in [("afails", 20), ("ahangs", 19), ("astuck", 56)] {
         let alert_s = alert_s(&case, &announced, name);
         assert!(alert_s <= limit_s, "{name}: {alert_s} s");
     }
-    assert_eq!(announced.lock().unwrap().len(), 4, "no run that succeeds is announced");
+    assert_eq!(announced.lock().unwrap().len(), 3, "no run that succeeds is announced");
+}
+
+/// A retry waits for its turn at the scheduler, so the wait of a single one depends on where the rotation is.
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn retries_are_no_later_inside_a_burst() {
+    let failing = CronJobs::new("busy", 100, 1, MIDNIGHT).named("fails").with_image(FAILS);
+    let kinds = [burst(100), failing.with_job_spec(json!({"backoffLimit": 1}))];
+    let case = Case::start(world_with_server(BUSY_MS, 0).await, &kinds).await;
+    case.pass_until(5, 0).await;
+    let after_failure_s = |run: Run| (run.bound[1] - run.bound[0]).num_seconds() - POD_SECONDS;
+    let mut waits_s = Vec::from_iter(case.nodes.runs("busy", "fails").into_iter().map(after_failure_s));
+    waits_s.sort_unstable();
+    assert!(waits_s[49] <= 26 && waits_s[74] <= 37 && waits_s[99] <= 86, "{waits_s:?}");
 }
 
 /// Three namespaces have a burst behind a `webhook`. The API server is idle, so the healthy namespaces have nothing to
@@ -184,8 +194,10 @@ async fn healthy_namespaces_are_no_later_beside_creates_that_are_slow_or_hang() 
 async fn healthy_namespaces_are_no_later_beside_a_webhook_that_also_sees_statuses() {
     let case = beside_a_webhook(50, on_creates(300).on(Verb::Patch)).await;
     case.assert_within(&with_healthy_namespaces(runs("slow/c", 1200).within(39, 79)));
+    // This webhook looks like a busy API server, so the slow namespaces yield and gain nothing. 0.10.0 leaves 659 of
+    // their Jobs unfinished.
     let case = beside_a_webhook(50, on_creates(1500).on(Verb::Patch)).await;
-    case.assert_within(&with_healthy_namespaces(runs("slow/c", 1200).within(175, 180).unfinished(790)));
+    case.assert_within(&with_healthy_namespaces(runs("slow/c", 1200).within(175, 180).unfinished(960)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -207,7 +219,8 @@ async fn runs_every_five_minutes_succeed_in_a_burst() {
     case.assert_within(&[runs("busy/daily", 2500).within(238, 355), runs("busy/often", 300).within(243, 357)]);
 }
 
-/// The API server can take about 1,200 of these 1,500 runs in five minutes.
+/// The API server can take about 1,200 of these 1,500 runs in five minutes. Version 0.10.0 loses 679 runs and leaves 1,129
+/// unfinished. Most of the former now start late, so the bounds are a tenth above this version's figures.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn runs_every_five_minutes_succeed_in_a_lasting_overload_and_their_jobs_stop_growing() {
@@ -218,12 +231,11 @@ async fn runs_every_five_minutes_succeed_in_a_lasting_overload_and_their_jobs_st
     for minute in [10, 15, 20, 25] {
         case.pass_until(minute, 59).await;
         let jobs = list(&case.world, "/apis/batch/v1/jobs").await.len();
-        println!("{jobs} Jobs in minute {minute}");
-        assert!(jobs <= 2 * 1500 + 100, "more than one finished and one active Job for each CronJob");
+        assert!(jobs <= 2 * 1500 + 100, "{jobs} Jobs are more than one finished and one active for each CronJob");
     }
     case.assert_within(&[
-        runs("busy/often", 7500).within(357, 840).lost(814).unfinished(1354).stale(31),
-        runs("busy/daily", 100).within(84, 542),
+        runs("busy/often", 7500).within(480, 595).lost(210).unfinished(560).stale(690),
+        runs("busy/daily", 100).within(83, 260),
     ]);
 }
 

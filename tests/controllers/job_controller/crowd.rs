@@ -6,7 +6,7 @@ use std::future::ready;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use chrono::TimeDelta;
+use chrono::{SecondsFormat, TimeDelta};
 use cronjob_controller::clock::Clock;
 use cronjob_controller::controllers::CronJobScope;
 use cronjob_controller::model::WallTime;
@@ -180,7 +180,7 @@ impl Nodes {
                 ready(())
             });
             let bound = queue.then(|pod| bind(shared.clone(), pod));
-            let run_pods = bound.for_each_concurrent(None, |pod| run_pod(client.clone(), pod));
+            let run_pods = bound.for_each_concurrent(None, |pod| run_pod(client.clone(), shared.clock.clone(), pod));
             let watch_jobs = jobs.for_each(|event| {
                 shared.on_job(&event);
                 ready(())
@@ -236,7 +236,7 @@ async fn bind(ledger: Arc<Ledger>, pod: Value) -> Value {
     pod
 }
 
-async fn run_pod(client: kube::Client, pod: Value) {
+async fn run_pod(client: kube::Client, clock: Clock, pod: Value) {
     let path = format!("/api/v1/namespaces/{}/pods/{}/status", namespace_of(&pod), name_of(&pod));
     let write = async |status: Value| {
         // The Pod is gone if its Job has been replaced.
@@ -248,17 +248,25 @@ async fn run_pod(client: kube::Client, pod: Value) {
     let image = pod["spec"]["containers"][0]["image"].as_str().unwrap();
     if image == LACKS_SECRET {
         let waiting = json!({"reason": "CreateContainerConfigError", "message": "secret \"db\" not found"});
-        let container = json!({"name": "c", "image": image, "imageID": "", "ready": false, "restartCount": 0,
-            "state": {"waiting": waiting}});
+        let container = container_status(image, &json!({"waiting": waiting}));
         return write(json!({"conditions": scheduled, "containerStatuses": [container]})).await;
     }
     write(json!({"phase": "Running", "conditions": scheduled})).await;
     sleep(seconds(POD_SECONDS.unsigned_abs())).await;
     match image {
         HANGS => {}
-        FAILS => write(json!({"phase": "Failed"})).await,
+        FAILS => {
+            // The backoff before a retry counts from this time.
+            let end = clock.wall().to_rfc3339_opts(SecondsFormat::Secs, true);
+            let state = json!({"terminated": {"exitCode": 1, "finishedAt": end}});
+            write(json!({"phase": "Failed", "containerStatuses": [container_status(image, &state)]})).await;
+        }
         _ => write(json!({"phase": "Succeeded"})).await,
     }
+}
+
+fn container_status(image: &str, state: &Value) -> Value {
+    json!({"name": "c", "image": image, "imageID": "", "ready": false, "restartCount": 0, "state": state})
 }
 
 async fn watch(client: &kube::Client, path: &str) -> impl Stream<Item = WatchEvent<Value>> + use<> {
