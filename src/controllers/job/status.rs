@@ -19,7 +19,7 @@ pub(super) struct StatusWrite<'a> {
     pub(super) call: &'a Call,
     pub(super) queued: QueuedStatus<'a>,
     /// Whether the Job is still as the reconcile has found it.
-    pub(super) stands: Check<'a>,
+    pub(super) is_unchanged: Check<'a>,
 }
 
 impl StatusWrite<'_> {
@@ -33,7 +33,10 @@ impl StatusWrite<'_> {
             if is_first { with_ready_pods(status, &self.pods()) } else { status.clone() }
         };
         let is_bookkeeping = || self.is_bookkeeping();
-        let ticket = Ticket { is_bookkeeping: Some(&is_bookkeeping), ..self.api.ticket(self.call, None) };
+        // No run starts while a leader stops, so it leaves the bookkeeping to the next one.
+        let stands = || !(self.api.is_stopping() && self.is_bookkeeping());
+        let ticket = self.api.ticket(self.call, None);
+        let ticket = Ticket { check: Some(&stands), is_bookkeeping: Some(&is_bookkeeping), ..ticket };
         let received = tokio::select! {
             biased;
             written = self.api.write_status(ticket, base, body) => written?,
@@ -63,7 +66,9 @@ impl StatusWrite<'_> {
     fn is_bookkeeping(&self) -> bool {
         let now = self.shared.clock.wall();
         let Some(job) = self.shared.jobs.cache.get(&self.queued.base.key) else { return false };
-        (self.stands)() && self.queued.is_bookkeeping(&self.pods(), now) && self.shared.backlogs.end_can_wait(&job, now)
+        (self.is_unchanged)()
+            && self.queued.is_bookkeeping(&self.pods(), now)
+            && self.shared.backlogs.end_can_wait(&job, now)
     }
 
     fn pods(&self) -> Vec<Arc<Pod>> {

@@ -3,7 +3,7 @@
 use super::stuck::{count, lines};
 use super::*;
 
-pub(super) fn with_pods(pods: &[(&str, Value)]) -> Evidence {
+fn with_pods(pods: &[(&str, Value)]) -> Evidence {
     let mut evidence = Evidence::default();
     for (job, status) in pods {
         let containers = json!([{"name": "work"}, {"name": "istio-proxy"}]);

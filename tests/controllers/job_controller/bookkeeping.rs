@@ -125,6 +125,7 @@ async fn failures_and_time_limits_are_no_later_inside_a_burst() {
         one("busy", "afails").with_image(FAILS).with_job_spec(json!({"backoffLimit": 0})),
         one("busy", "ahangs").with_image(HANGS).with_job_spec(json!({"activeDeadlineSeconds": 10})),
         one("busy", "astuck").with_image(LACKS_SECRET),
+        one("busy", "aowes").with_annotation("missed-runs", "all"),
         one("busy", "alimited").with_annotation("max-duration", "1m"),
         burst(100),
     ];
@@ -134,6 +135,7 @@ async fn failures_and_time_limits_are_no_later_inside_a_burst() {
         runs("busy/afails", 1).within(2, 0).unfinished(1).failed(1),
         runs("busy/ahangs", 1).within(3, 0).unfinished(1).failed(1),
         runs("busy/astuck", 1).within(2, 0).unfinished(1),
+        runs("busy/aowes", 1).within(4, 24),
         runs("busy/alimited", 1).within(4, 24),
         runs("busy/daily", 1000).within(90, 138),
     ]);
@@ -254,7 +256,10 @@ async fn a_new_leader_repeats_no_pod_of_the_jobs_that_have_no_status() {
         assert!(without_status > 1500, "only {without_status} Jobs have a Pod and no status");
 
         if !is_killed {
+            let began = case.world.clock.mono();
             case.world.stop().await;
+            let took = case.world.clock.mono() - began;
+            assert!(took <= seconds(8), "no run has started for {took:?}");
         }
         elect(&mut case.world, "second");
         restart_with_all_controllers(&mut case.world).await;
