@@ -35,6 +35,10 @@ impl Calls {
         Self { group, ..self.clone() }
     }
 
+    pub(super) fn group(&self) -> RequestGroup {
+        self.group
+    }
+
     /// For Pods that have waited for their turn. Their later batches go ahead of the Pods of later turns.
     pub(super) fn with_turn_at(self, now: WallTime) -> Self {
         Self { pod_class: Class::Start(now), ..self }

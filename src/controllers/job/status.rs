@@ -10,7 +10,7 @@ use super::shared::Shared;
 use crate::api::decode_batch_job;
 use crate::cluster::{Check, Ticket};
 use crate::jobs::{BATCH_PERIOD, Call, QueuedStatus, with_ready_pods};
-use crate::model::{ApiFailure, BatchJob, BatchJobSpec, Pod};
+use crate::model::{ApiFailure, BatchJob, BatchJobSpec, Pod, RequestGroup};
 
 /// The write of one status.
 pub(super) struct StatusWrite<'a> {
@@ -37,10 +37,12 @@ impl StatusWrite<'_> {
         let stands = || !(self.api.is_stopping() && self.is_bookkeeping());
         let ticket = self.api.ticket(self.call, None);
         let ticket = Ticket { check: Some(&stands), is_bookkeeping: Some(&is_bookkeeping), ..ticket };
+        // A time-sensitive status waits this long only in an overload. Withdrawing it then makes the alerts of lost runs later.
+        let may_be_replaced = status.active > 0 && self.api.group() == RequestGroup::Other;
         let received = tokio::select! {
             biased;
             written = self.api.write_status(ticket, base, body) => written?,
-            () = self.outdated_before(&is_sent), if status.active > 0 => return Err(ApiFailure::withdrawn()),
+            () = self.outdated_before(&is_sent), if may_be_replaced => return Err(ApiFailure::withdrawn()),
         };
         received.decode(|text| {
             let job = decode_batch_job(text)?;

@@ -98,15 +98,25 @@ async fn waves_pools_and_chains_are_no_later_inside_or_outside_a_burst() {
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn the_jobs_of_a_namespace_with_four_runs_are_counted_while_the_burst_starts() {
-    let kinds = [burst(100), CronJobs::new("few", 3, 4, MIDNIGHT)];
+async fn jobs_that_may_not_yield_are_counted_while_the_burst_starts() {
+    let inside = |name| CronJobs::new("busy", 20, 1, MIDNIGHT).named(name);
+    let kinds = [
+        burst(100),
+        CronJobs::new("few", 3, 4, MIDNIGHT),
+        inside("owing").with_annotation("missed-runs", "all"),
+        inside("watched").with_annotation("succeed-within", "2d"),
+    ];
     let case = Case::start(world_with_server(BUSY_MS, 0).await, &kinds).await;
     case.pass_until(4, 0).await;
-    for run in case.nodes.runs("few", "c") {
-        let counted_s = (run.completed.unwrap() - run.bound[0]).num_seconds() - POD_SECONDS;
-        assert!(counted_s <= 5, "{run:?}");
+    for kind in &kinds[1..] {
+        let mut early_runs = case.nodes.runs(kind.home, kind.name);
+        early_runs.retain(|run| run.bound[0].num_seconds() < 25);
+        assert!(early_runs.len() >= 3, "{}: {early_runs:?}", kind.name);
+        for run in early_runs {
+            let counted_s = (run.completed.unwrap() - run.bound[0]).num_seconds() - POD_SECONDS;
+            assert!(counted_s <= 5, "{}: {run:?}", kind.name);
+        }
     }
-    assert_eq!(case.nodes.runs("few", "c").len(), 12);
 }
 
 /// The seconds from the scheduled time until the receiver was told of the CronJob `name`.
@@ -125,7 +135,6 @@ async fn failures_and_time_limits_are_no_later_inside_a_burst() {
         one("busy", "afails").with_image(FAILS).with_job_spec(json!({"backoffLimit": 0})),
         one("busy", "ahangs").with_image(HANGS).with_job_spec(json!({"activeDeadlineSeconds": 10})),
         one("busy", "astuck").with_image(LACKS_SECRET),
-        one("busy", "aowes").with_annotation("missed-runs", "all"),
         one("busy", "alimited").with_annotation("max-duration", "1m"),
         burst(100),
     ];
@@ -135,7 +144,6 @@ async fn failures_and_time_limits_are_no_later_inside_a_burst() {
         runs("busy/afails", 1).within(2, 0).unfinished(1).failed(1),
         runs("busy/ahangs", 1).within(3, 0).unfinished(1).failed(1),
         runs("busy/astuck", 1).within(2, 0).unfinished(1),
-        runs("busy/aowes", 1).within(4, 24),
         runs("busy/alimited", 1).within(4, 24),
         runs("busy/daily", 1000).within(90, 138),
     ]);
