@@ -17,7 +17,6 @@ mod leftovers;
 mod orphans;
 mod reporter;
 mod shared;
-mod status;
 
 use std::sync::{Arc, OnceLock};
 

@@ -2,9 +2,7 @@
 
 mod active_deadline;
 mod backlog;
-mod bookkeeping;
 mod burst;
-mod case;
 mod core;
 mod cost;
 mod crowd;
@@ -15,7 +13,6 @@ mod indexed;
 mod lifecycle;
 mod midnight;
 mod nodes;
-mod outdated_status;
 mod permits;
 mod policies;
 mod queues;
