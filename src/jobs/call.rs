@@ -124,6 +124,8 @@ pub struct Outcome {
     pub requeue: Option<Duration>,
     /// The error, if the reconcile failed.
     pub error: Option<StepError>,
+    /// Whether it ended early because a request was withdrawn. The next reconcile continues its work at once.
+    pub is_withdrawn: bool,
     /// The events to emit on the Job, in order, except those that were already [taken](super::Step::take_events).
     pub events: Vec<EventContent>,
     /// The numbers to add to the metrics.

@@ -36,6 +36,7 @@ mod order;
 mod orphans;
 mod per_index;
 mod pod_counts;
+mod queued_status;
 mod step;
 mod success_policy;
 mod ttl;
@@ -55,6 +56,7 @@ pub use new_pod::{IndexAdditions, PodAdditions};
 pub(crate) use orphans::kept_finalizer;
 pub use orphans::{Orphan, free, is_gone, orphan, sweep_result};
 pub use per_index::IndexFailures;
+pub(crate) use queued_status::QueuedStatus;
 pub use step::{BATCH_PERIOD, Step};
 pub use ttl::{NoFinishTime, expires_at};
 pub use watch::{

@@ -9,7 +9,7 @@ use crate::api::{
     job_status_patch, pod_body, query_text, release_patch, untrack_patch,
 };
 use crate::cache::CachedPod;
-use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, Ticket};
+use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, Ticket, WaitingStart};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
 use crate::model::{
     ApiFailure, BatchJob, BatchJobStatus, Class, Flavor, LabelSelector, ObjectKey, RequestGroup, WallTime,
@@ -35,6 +35,10 @@ impl Calls {
         Self { group, ..self.clone() }
     }
 
+    pub(super) fn group(&self) -> RequestGroup {
+        self.group
+    }
+
     /// For Pods that have waited for their turn. Their later batches go ahead of the Pods of later turns.
     pub(super) fn with_turn_at(self, now: WallTime) -> Self {
         Self { pod_class: Class::Start(now), ..self }
@@ -52,6 +56,11 @@ impl Calls {
     pub(super) fn on_turn(&self, waited: Duration) {
         tracing::debug!(scheduler_s = seconds_field(waited), "Job has had its turn at the scheduler");
         self.api.on_wait(Stage::Scheduler, waited);
+    }
+
+    /// See [`ApiClient::add_waiting_run`].
+    pub(super) fn add_waiting_run(&self, namespace: &Arc<str>) -> WaitingStart {
+        self.api.add_waiting_run(namespace)
     }
 
     pub(super) fn is_stopping(&self) -> bool {

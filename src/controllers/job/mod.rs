@@ -17,6 +17,7 @@ mod leftovers;
 mod orphans;
 mod reporter;
 mod shared;
+mod status;
 
 use std::sync::{Arc, OnceLock};
 

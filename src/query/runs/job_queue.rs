@@ -13,6 +13,9 @@ pub(in crate::query) const FOR_JOB: &str =
 const FOR_POD: &str = "The Job waits in the Job controller's queue for its first Pod";
 pub(in crate::query) const FOR_TURN: &str =
     "The Job waits in the Job controller's queue for its first Pod. In a burst, Jobs take turns at the scheduler";
+/// In a burst, a Job can have a Pod for minutes before it has a status.
+pub(in crate::query) const FOR_TURN_OR_STATUS: &str =
+    "The Job waits in the Job controller's queue, for its first Pod or for the write of its status";
 const FOR_NODE: &str = "Its Pod waits in the scheduler's queue, behind older Pods";
 
 /// Our Job controller creates at least 72,000 Pods in this time, so a longer wait means that something is wrong.
@@ -51,9 +54,10 @@ fn for_pod(cronjob: &CronJobRecord, job: &JobObject, evidence: &Evidence) -> Opt
     let created = job.creation_time?;
     let is_run_by_us = evidence.jobs_run_by_us.as_ref().map(|jobs| jobs.contains(&job.uid));
     let moved = evidence.queues.last_move(Stage::Jobs(cronjob.flavor), created);
+    let in_our_queue = if evidence.knows_pods_of(job) { FOR_TURN } else { FOR_TURN_OR_STATUS };
     // Our Job controller serves namespaces in turn, and not the oldest Job first.
     let (until, message) = match (is_run_by_us, cronjob.controller) {
-        (Some(true), _) | (None, RunBy::Ours) => (created.checked_add_signed(LONGEST_WAIT)?, FOR_TURN),
+        (Some(true), _) | (None, RunBy::Ours) => (created.checked_add_signed(LONGEST_WAIT)?, in_our_queue),
         (Some(false), RunBy::Ours) => (later_of(created, moved).checked_add_signed(STARTUP)?, FOR_POD),
         _ => (moved?.checked_add_signed(STARTUP)?, FOR_POD),
     };

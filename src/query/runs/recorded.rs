@@ -239,6 +239,7 @@ fn state_of(job: &JobObject, evidence: &Evidence) -> Option<(String, String)> {
         return Some((reason.to_string(), message.to_string()));
     }
     let pod = evidence.attempts(job).iter().rfind(|pod| pod.stage < PodStage::Succeeded);
+    let has_uncounted_success = evidence.attempts(job).iter().any(|pod| pod.has_succeeded() && pod.is_uncounted);
     let (reason, message) = match (progress.state, pod) {
         (JobState::Running | JobState::Failed | JobState::Aborted, _) => return None,
         (JobState::Held, _) => ("Queued", "The Job is queued".to_owned()),
@@ -250,6 +251,9 @@ fn state_of(job: &JobObject, evidence: &Evidence) -> Option<(String, String)> {
             None if pod.awaits_scheduler => (NOT_READY, "No scheduler has handled its Pod".to_owned()),
             None => (NOT_READY, "Its Pod is starting".to_owned()),
         },
+        (_, None) if has_uncounted_success => {
+            ("Started", "Its Pod has succeeded, and the Job's status does not show that yet".to_owned())
+        }
         (JobState::NotReady, None) => (NOT_READY, "None of the Job's Pods is ready".to_owned()),
         (JobState::NoPod, None) if progress.failed_pods > 0 => {
             ("Retrying", "The Job waits for its next attempt".to_owned())

@@ -156,8 +156,7 @@ fn a_job_in_our_job_controllers_queue_is_waiting_and_any_other_without_a_pod_is_
     let ours = with_unstarted_job(Case::ours().spec("schedule", "0 8,9 * * *").annotated("max-duration", "2m"));
     let Explanation { run, advice, .. } = ours.explain("09:30", "09:00");
     assert!(matches!(&advice[..], [only] if only.text.starts_with("Wait for its turn")), "{advice:?}");
-    let run = run.unwrap();
-    assert_eq!((run.reason.as_deref(), run.message.as_deref()), (Some("Queued"), Some(job_queue::FOR_TURN)));
+    assert_eq!(run.unwrap().reason.as_deref(), Some("Queued"));
     assert_eq!(health(&ours, "09:30", None), Health::Waiting);
     assert_eq!(health(&ours, "09:30", Some(&["09:00"])), Health::Waiting);
     assert_eq!(health(&ours, "10:00", Some(&["09:00"])), Health::Blocked);
@@ -167,4 +166,33 @@ fn a_job_in_our_job_controllers_queue_is_waiting_and_any_other_without_a_pod_is_
     let mut started = ours;
     started.jobs.last_mut().unwrap()["status"] = json!({"startTime": at("09:01")});
     assert_eq!(health(&started, "09:06", None), Health::Blocked);
+}
+
+/// The message of the run of 09:00, whose Job has this `status`, if these `pods` have been read.
+fn message_of_job(status: Value, pods: Option<&[Value]>) -> String {
+    let mut case = with_unstarted_job(Case::ours().spec("schedule", "0 8,9 * * *"));
+    case.jobs.last_mut().unwrap()["status"] = status;
+    let mut evidence = Evidence::default();
+    if let Some(pods) = pods {
+        let decode = |pod: &Value| PodAttempt::decode(&pod.to_string(), &Default::default()).unwrap().into();
+        evidence.add_pods(&"09:00".into(), pods.iter().map(decode).collect());
+    }
+    case.snapshot().explain(as_of("09:02"), Some(at("09:00")), &evidence).run.unwrap().message.unwrap()
+}
+
+#[test]
+fn a_job_without_a_status_is_said_to_lack_a_pod_only_if_its_pods_show_that() {
+    assert_eq!(message_of_job(json!({}), None), job_queue::FOR_TURN_OR_STATUS);
+    assert_eq!(message_of_job(json!({}), Some(&[])), job_queue::FOR_TURN);
+}
+
+#[test]
+fn a_success_that_the_status_of_the_job_lacks_is_not_described_as_a_pod_that_is_unready() {
+    let metadata = json!({"name": "p", "finalizers": ["batch.kubernetes.io/job-tracking"]});
+    let pods =
+        [json!({"metadata": metadata, "spec": {"containers": [{"name": "c"}]}, "status": {"phase": "Succeeded"}})];
+    for status in [json!({}), json!({"startTime": at("09:00"), "active": 1, "ready": 0})] {
+        let message = message_of_job(status, Some(&pods));
+        assert_eq!(message, "Its Pod has succeeded, and the Job's status does not show that yet");
+    }
 }

@@ -1,10 +1,11 @@
 //! Rule `own-backlog-first`, with the CronJob controller and the Job controller in one process.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use cronjob_controller::cluster::Concurrency;
+use cronjob_controller::cluster::{Concurrency, Election, Timing};
 use cronjob_controller::controllers::REGISTRY;
+use cronjob_controller::model::WallTime;
 use cronjob_controller::notify::Notifier;
 use cronjob_controller::sandbox::call::{Subresource, Verb};
 use cronjob_controller::sandbox::faults::{Action, Fault};
@@ -23,6 +24,12 @@ const SKIPPED: &str = r#"cron_run_outcomes_total{controller="kubernetes-cronjob"
 pub(super) async fn restart_with_all_controllers(world: &mut World) {
     world.kill().await;
     world.start_these(&Vec::from_iter(&REGISTRY));
+}
+
+/// The controllers that start next take part in an election under this name.
+pub(super) fn elect(world: &mut World, identity: &str) {
+    let (namespace, name) = ("default".into(), "lease".into());
+    world.election = Some(Election { namespace, name, identity: identity.into(), timing: Timing::default() });
 }
 
 /// It is due every minute unless `spec` says otherwise, and its Pods run for 15 s.
@@ -161,13 +168,17 @@ async fn under_overload_nothing_piles_up_a_daily_run_is_on_time_and_lost_runs_ar
     world.end().await;
 }
 
-/// Restarts the controllers with a receiver. Returns the CronJobs that it is told of, with `None` for a notice.
-async fn restart_with_receiver(world: &mut World) -> Arc<Mutex<BTreeSet<Option<String>>>> {
-    let announced = Arc::new(Mutex::new(BTreeSet::new()));
-    let received = announced.clone();
+/// When a receiver was first told of each CronJob, with `None` for a notice.
+pub(super) type Announced = Arc<Mutex<BTreeMap<Option<String>, WallTime>>>;
+
+/// Restarts the controllers with a receiver.
+pub(super) async fn restart_with_receiver(world: &mut World) -> Announced {
+    let announced = Announced::default();
+    let (received, clock) = (announced.clone(), world.clock.clone());
     let transport = status_transport(move |request| {
         let event: Value = serde_json::from_str(&request.body).unwrap();
-        received.lock().unwrap().insert(event["data"]["cronJob"].as_str().map(str::to_owned));
+        let cronjob = event["data"]["cronJob"].as_str().map(str::to_owned);
+        received.lock().unwrap().entry(cronjob).or_insert(clock.wall());
         Some(200)
     });
     let config =
@@ -193,7 +204,7 @@ async fn runs_that_an_overload_costs_are_announced_while_it_lasts() {
         world.pass(minutes * 60).await;
         let runs = world.sandbox.requests().of(Verb::Create, "batch", "jobs");
         assert!(runs < minutes * count as u64 / 2, "{runs} runs have started");
-        assert_eq!(announced.lock().unwrap().iter().flatten().count(), count, "slow reads: {has_slow_reads}");
+        assert_eq!(announced.lock().unwrap().keys().flatten().count(), count, "slow reads: {has_slow_reads}");
         world.end().await;
     }
 }
@@ -210,6 +221,6 @@ async fn a_healthy_burst_of_2000_runs_sends_nothing() {
     world.sandbox.faults().install(latency.on(Verb::Create).on(Verb::Patch).on(Verb::Get));
     world.pass(10 * 60).await;
     assert!((0..2000).all(|number| history(&world, &format!("c{number}"))["runs"][0]["result"] == "succeeded"));
-    assert_eq!(*announced.lock().unwrap(), BTreeSet::new());
+    assert_eq!(*announced.lock().unwrap(), BTreeMap::new());
     world.end().await;
 }

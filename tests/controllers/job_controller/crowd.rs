@@ -6,7 +6,7 @@ use std::future::ready;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use chrono::TimeDelta;
+use chrono::{SecondsFormat, TimeDelta};
 use cronjob_controller::clock::Clock;
 use cronjob_controller::controllers::CronJobScope;
 use cronjob_controller::model::WallTime;
@@ -30,6 +30,11 @@ pub(super) const POD_SECONDS: i64 = 15;
 pub(super) const MIDNIGHT: &str = "1 10 * * *";
 pub(super) const AFTER_MIDNIGHT: &str = "2 10 * * *";
 pub(super) const EVERY_MINUTE: &str = "* * * * *";
+
+/// The images whose Pods do not succeed.
+pub(super) const FAILS: &str = "fails";
+pub(super) const HANGS: &str = "hangs";
+pub(super) const LACKS_SECRET: &str = "lacks-secret";
 
 /// The API server takes `service_ms` for each of the controller's writes, one at a time, and is `latency_ms` away.
 pub(super) async fn world_with_server(service_ms: u64, latency_ms: u64) -> World {
@@ -85,6 +90,10 @@ impl CronJobs {
 
     pub(super) fn with_job_spec(self, spec: Value) -> Self {
         self.with_spec(json!({"jobTemplate": {"spec": spec}}))
+    }
+
+    pub(super) fn with_image(self, image: &str) -> Self {
+        self.with_job_spec(json!({"template": {"spec": {"containers": [{"name": "c", "image": image}]}}}))
     }
 
     pub(super) fn with_annotation(mut self, name: &str, value: &str) -> Self {
@@ -171,7 +180,7 @@ impl Nodes {
                 ready(())
             });
             let bound = queue.then(|pod| bind(shared.clone(), pod));
-            let run_pods = bound.for_each_concurrent(None, |pod| run_pod(client.clone(), pod));
+            let run_pods = bound.for_each_concurrent(None, |pod| run_pod(client.clone(), shared.clock.clone(), pod));
             let watch_jobs = jobs.for_each(|event| {
                 shared.on_job(&event);
                 ready(())
@@ -227,7 +236,7 @@ async fn bind(ledger: Arc<Ledger>, pod: Value) -> Value {
     pod
 }
 
-async fn run_pod(client: kube::Client, pod: Value) {
+async fn run_pod(client: kube::Client, clock: Clock, pod: Value) {
     let path = format!("/api/v1/namespaces/{}/pods/{}/status", namespace_of(&pod), name_of(&pod));
     let write = async |status: Value| {
         // The Pod is gone if its Job has been replaced.
@@ -235,9 +244,29 @@ async fn run_pod(client: kube::Client, pod: Value) {
             assert_eq!(failure["reason"], "NotFound");
         }
     };
-    write(json!({"phase": "Running", "conditions": [{"type": "PodScheduled", "status": "True"}]})).await;
+    let scheduled = json!([{"type": "PodScheduled", "status": "True"}]);
+    let image = pod["spec"]["containers"][0]["image"].as_str().unwrap();
+    if image == LACKS_SECRET {
+        let waiting = json!({"reason": "CreateContainerConfigError", "message": "secret \"db\" not found"});
+        let container = container_status(image, &json!({"waiting": waiting}));
+        return write(json!({"conditions": scheduled, "containerStatuses": [container]})).await;
+    }
+    write(json!({"phase": "Running", "conditions": scheduled})).await;
     sleep(seconds(POD_SECONDS.unsigned_abs())).await;
-    write(json!({"phase": "Succeeded"})).await;
+    match image {
+        HANGS => {}
+        FAILS => {
+            // The backoff before a retry counts from this time.
+            let end = clock.wall().to_rfc3339_opts(SecondsFormat::Secs, true);
+            let state = json!({"terminated": {"exitCode": 1, "finishedAt": end}});
+            write(json!({"phase": "Failed", "containerStatuses": [container_status(image, &state)]})).await;
+        }
+        _ => write(json!({"phase": "Succeeded"})).await,
+    }
+}
+
+fn container_status(image: &str, state: &Value) -> Value {
+    json!({"name": "c", "image": image, "imageID": "", "ready": false, "restartCount": 0, "state": state})
 }
 
 async fn watch(client: &kube::Client, path: &str) -> impl Stream<Item = WatchEvent<Value>> + use<> {

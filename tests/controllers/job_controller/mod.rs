@@ -2,7 +2,9 @@
 
 mod active_deadline;
 mod backlog;
+mod bookkeeping;
 mod burst;
+mod case;
 mod core;
 mod cost;
 mod crowd;
@@ -13,6 +15,7 @@ mod indexed;
 mod lifecycle;
 mod midnight;
 mod nodes;
+mod outdated_status;
 mod permits;
 mod policies;
 mod queues;

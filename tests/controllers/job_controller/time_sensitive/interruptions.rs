@@ -1,15 +1,14 @@
 //! A burst in which the leader changes, or the schedules do.
 
-use cronjob_controller::cluster::{Election, Timing};
 use cronjob_controller::sandbox::call::{Subresource, Verb};
 use cronjob_controller::sandbox::faults::{Action, Fault};
 use http::{Request, Response};
 use kube::client::Body;
 use serde_json::{Value, json};
 
-use super::case::{Case, runs};
 use super::{burst, frequent, midnight, short_deadlines};
-use crate::job_controller::backlog::restart_with_all_controllers;
+use crate::job_controller::backlog::{elect, restart_with_all_controllers};
+use crate::job_controller::case::{Case, runs};
 use crate::job_controller::crowd::{CronJobs, MIDNIGHT, world_with_server};
 use crate::job_controller::world::*;
 
@@ -43,12 +42,6 @@ async fn interrupted(upheaval: Upheaval, namespaces: usize) -> Case {
     }
     case.pass_until(12, 0).await;
     case
-}
-
-/// The controllers that start next take part in an election under this name.
-fn elect(world: &mut World, identity: &str) {
-    let (namespace, name) = ("default".into(), "lease".into());
-    world.election = Some(Election { namespace, name, identity: identity.into(), timing: Timing::default() });
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,7 +1,6 @@
 //! Rule `time-sensitive-first`: what it gains in a burst, and what it costs those who could be worse off. All limits are
 //! the defaults.
 
-mod case;
 mod interruptions;
 
 use cronjob_controller::sandbox::call::Verb;
@@ -9,7 +8,7 @@ use cronjob_controller::sandbox::faults::{Action, Fault};
 use http::Method;
 use serde_json::{Value, json};
 
-use self::case::{Case, runs};
+use super::case::{Case, runs};
 use super::crowd::{AFTER_MIDNIGHT, CronJobs, EVERY_MINUTE, MIDNIGHT, world_with_server};
 use crate::job_controller::world::*;
 

@@ -11,7 +11,7 @@ use crate::job_controller::world::World;
 pub(super) struct Case {
     pub(super) world: World,
     kinds: Vec<CronJobs>,
-    nodes: Nodes,
+    pub(super) nodes: Nodes,
     began: WallTime,
 }
 
@@ -34,7 +34,7 @@ pub(super) struct Figures {
     stale: i64,
 }
 
-/// The worst [`Figures`] that a test accepts. They are about a tenth above those that it prints with `--nocapture`.
+/// The worst [`Figures`] that a test accepts. Unless it says otherwise, they are about a tenth above those that it prints with `--nocapture`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     kind: &'static str,
@@ -44,12 +44,13 @@ pub(super) struct Bounds {
     complete_s: i64,
     unfinished: i64,
     repeated: i64,
+    failed: i64,
     stale: i64,
 }
 
 /// Bounds for the `due` runs of the kind `HOME/NAME`. Each count that the test does not set must be zero.
 pub(super) fn runs(kind: &'static str, due: i64) -> Bounds {
-    Bounds { kind, due, lost: 0, p99_s: 0, complete_s: 0, unfinished: 0, repeated: 0, stale: 0 }
+    Bounds { kind, due, lost: 0, p99_s: 0, complete_s: 0, unfinished: 0, repeated: 0, failed: 0, stale: 0 }
 }
 
 impl Bounds {
@@ -64,6 +65,10 @@ impl Bounds {
 
     pub(super) fn unfinished(self, unfinished: i64) -> Self {
         Self { unfinished, ..self }
+    }
+
+    pub(super) fn failed(self, failed: i64) -> Self {
+        Self { failed, ..self }
     }
 
     pub(super) fn repeated(self, repeated: i64) -> Self {
@@ -82,7 +87,7 @@ impl Bounds {
             ("complete_s", figures.complete_s, self.complete_s),
             ("unfinished", figures.unfinished, self.unfinished),
             ("repeated", figures.repeated, self.repeated),
-            ("failed", figures.failed, 0),
+            ("failed", figures.failed, self.failed),
             ("stale", figures.stale, self.stale),
         ];
         let mut violations = Vec::new();
