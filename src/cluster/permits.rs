@@ -149,10 +149,10 @@ impl Permits {
         WaitingStart { permits: self.clone(), start }
     }
 
-    /// Whether `namespace` is in a burst that advances, and its statuses find the API server busy.
+    /// Whether the bookkeeping of `namespace` yields now. Its statuses tell whether the API server is busy.
     pub(super) fn is_yielding(&self, namespace: &str) -> bool {
         let state = self.state.lock();
-        if !state.burst.includes(namespace) || !state.burst.is_advancing(self.clock.mono()) {
+        if !state.burst.includes(namespace) || !state.is_yielding(self.clock.mono()) {
             return false;
         }
         let mut flows = state.namespaces.get(namespace).into_iter().flatten();
@@ -191,6 +191,14 @@ impl State {
         rank
     }
 
+    /// Whether bookkeeping yields now, in the namespaces of the burst that find the API server busy. While time-sensitive
+    /// statuses wait, they would take its permits, and the starts would gain nothing.
+    fn is_yielding(&self, now: Instant) -> bool {
+        let statuses = self.pools.get(&(Row::JobStatus, Source::Shared));
+        let has_time_sensitive = statuses.is_some_and(|pool| !pool.waiting[RequestGroup::TimeSensitive].is_empty());
+        !has_time_sensitive && self.burst.is_advancing(now)
+    }
+
     /// Forgets idle flows.
     fn sweep(&mut self, now: Instant) {
         if self.next_sweep > Some(now) {
@@ -205,7 +213,7 @@ impl State {
 
     /// The list of `row` that is next for a free permit.
     fn next(&self, row: Row, now: Instant) -> Option<(ListKey, Source)> {
-        let serves_yielding = self.yielding_in_flight == 0 || !self.burst.is_advancing(now);
+        let serves_yielding = self.yielding_in_flight == 0 || !self.is_yielding(now);
         Source::ALL.into_iter().find_map(|source| {
             let pool = self.pools.get(&(row, source))?;
             if pool.in_use.values().sum::<usize>() >= row.permits(source) {

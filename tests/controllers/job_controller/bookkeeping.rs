@@ -101,16 +101,16 @@ async fn waves_pools_and_chains_are_no_later_inside_or_outside_a_burst() {
 async fn jobs_that_may_not_yield_are_counted_while_the_burst_starts() {
     let inside = |name| CronJobs::new("busy", 20, 1, MIDNIGHT).named(name);
     let kinds = [
-        burst(100),
         CronJobs::new("few", 3, 4, MIDNIGHT),
         inside("owing").with_annotation("missed-runs", "all"),
         inside("watched").with_annotation("succeed-within", "2d"),
+        burst(100),
     ];
     let case = Case::start(world_with_server(BUSY_MS, 0).await, &kinds).await;
     case.pass_until(4, 0).await;
-    for kind in &kinds[1..] {
+    for kind in &kinds[..3] {
         let mut early_runs = case.nodes.runs(kind.home, kind.name);
-        early_runs.retain(|run| run.bound[0].num_seconds() < 25);
+        early_runs.retain(|run| run.bound[0].num_seconds() < 35);
         assert!(early_runs.len() >= 3, "{}: {early_runs:?}", kind.name);
         for run in early_runs {
             let counted_s = (run.completed.unwrap() - run.bound[0]).num_seconds() - POD_SECONDS;

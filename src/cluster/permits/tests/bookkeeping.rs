@@ -121,3 +121,14 @@ async fn a_namespace_stops_yielding_once_a_quota_may_have_rejected_its_create() 
     assert_eq!(scene.wait_s(request, 40).await, 1);
     assert_eq!(scene.wait_of(bookkeeping("busy", ALWAYS), 40).await, 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn nothing_yields_while_time_sensitive_statuses_wait() {
+    let scene = Scene::new(BUSY).await;
+    let time_sensitive = Ticket { group: RequestGroup::TimeSensitive, ..ticket(STATUS, "frequent") };
+    let mut requests = Vec::from_iter((0..20).map(|_| scene.permits.acquire(&time_sensitive).boxed()));
+    let in_flight = Vec::from_iter(requests.iter_mut().filter_map(|request| request.now_or_never()));
+    assert!(in_flight.len() < requests.len() && !scene.permits.is_yielding("busy"));
+    drop(requests);
+    assert!(scene.permits.is_yielding("busy"));
+}

@@ -84,17 +84,15 @@ async fn the_expired_jobs_of_frequent_cronjobs_do_not_pile_up_in_a_burst() {
     let no_ttl = json!({"ttlSecondsAfterFinished": 0});
     let kinds = [burst(200), frequent("quiet", 1, 20)].map(|kind| kind.with_job_spec(no_ttl.clone()));
     let case = Case::start(world_with_server(30, 0).await, &kinds).await;
-    for minute in 2..5 {
+    // In minute 4 the burst's Jobs expire too. Even then, no CronJob keeps more than one.
+    for (minute, most) in [(2, 10), (3, 10), (4, 20), (5, 0)] {
         case.pass_until(minute, 59).await;
         let jobs = case.world.request(Method::GET, "/apis/batch/v1/namespaces/quiet-0/jobs", &Value::Null).await;
         let is_complete = |job: &&Value| job["status"]["completionTime"].is_string();
         let expired = jobs.unwrap()["items"].as_array().unwrap().iter().filter(is_complete).count();
-        assert!(expired <= 10, "{expired} expired Jobs at the end of minute {minute}");
+        assert!(expired <= most, "{expired} expired Jobs at the end of minute {minute}");
     }
-    case.assert_within(&[
-        runs("busy/daily", 800).within(220, 260).unfinished(150),
-        runs("quiet/frequent", 60).within(65, 125),
-    ]);
+    case.assert_within(&[runs("busy/daily", 800).within(220, 260), runs("quiet/frequent", 80).within(65, 125)]);
 }
 
 async fn beside_a_hanging_webhook(namespaces: usize) -> Case {
@@ -161,7 +159,7 @@ async fn in_an_overload(namespaces: usize) -> Case {
 async fn frequent_cronjobs_of_two_namespaces_overload_the_server_beside_daily_runs_and_wide_jobs() {
     let case = in_an_overload(2).await;
     case.assert_within(&[
-        runs("busy/frequent", 3000).within(120, 220).lost(1250).unfinished(210).stale(220),
+        runs("busy/frequent", 3000).within(120, 220).lost(1250).unfinished(210).stale(245),
         runs("busy/daily", 100).within(60, 110),
         runs("other/daily", 100).within(50, 85),
         runs("busy/wide", 1).within(8, 75),
@@ -174,11 +172,11 @@ async fn frequent_cronjobs_of_two_namespaces_overload_the_server_beside_daily_ru
 async fn frequent_cronjobs_of_many_namespaces_overload_the_server_beside_daily_runs_and_wide_jobs() {
     let case = in_an_overload(50).await;
     case.assert_within(&[
-        runs("busy/frequent", 3000).within(95, 300).lost(1330).unfinished(180).stale(85),
+        runs("busy/frequent", 3000).within(95, 300).lost(1330).unfinished(180).stale(90),
         runs("busy/daily", 100).within(110, 165),
         runs("other/daily", 100).within(85, 135),
         runs("busy/wide", 1).within(13, 110),
-        runs("alone/wide", 1).within(12, 135),
+        runs("alone/wide", 1).within(12, 185),
     ]);
 }
 
@@ -209,7 +207,7 @@ async fn five_minute_cronjobs_are_inside_a_burst_in_one_namespace() {
         runs("quiet/frequent", 140).within(18, 40),
         runs("with/single", 3).within(5, 23),
         runs("after/single", 3).within(10, 27),
-        runs("busy/forbid", 120).within(420, 570).stale(27),
+        runs("busy/forbid", 120).within(420, 570).stale(42),
         runs("busy/replace", 120).within(390, 250).lost(45).unfinished(4).stale(40),
     ]);
 }
@@ -219,14 +217,14 @@ async fn five_minute_cronjobs_are_inside_a_burst_in_one_namespace() {
 async fn five_minute_cronjobs_are_inside_a_burst_in_many_namespaces() {
     let case = with_five_minute_cronjobs_in_a_burst(20).await;
     case.assert_within(&[
-        runs("busy/daily", 800).within(430, 590),
+        runs("busy/daily", 800).within(465, 510),
         runs("busy/timed", 40).within(40, 90),
         runs("busy/frequent", 140).within(40, 75),
-        runs("quiet/frequent", 140).within(40, 75),
+        runs("quiet/frequent", 140).within(42, 85),
         runs("with/single", 3).within(12, 30),
         runs("after/single", 3).within(15, 35),
-        runs("busy/forbid", 120).within(440, 600).stale(35),
-        runs("busy/replace", 120).within(450, 290).unfinished(45).stale(40),
+        runs("busy/forbid", 120).within(495, 525).stale(36),
+        runs("busy/replace", 120).within(495, 485).unfinished(31).stale(40),
     ]);
 }
 
@@ -244,8 +242,8 @@ async fn five_minute_cronjobs_of_one_namespace_are_the_overload() {
     let case = in_an_overload_of_five_minute_cronjobs(1).await;
     case.assert_within(&[
         runs("quiet/frequent", 120).within(18, 40),
-        runs("busy/forbid", 2000).within(830, 1240).lost(1148).unfinished(240).stale(360),
-        runs("busy/replace", 2000).within(590, 840).lost(820).unfinished(920).stale(550),
+        runs("busy/forbid", 2000).within(830, 870).lost(965).stale(590),
+        runs("busy/replace", 2000).within(590, 630).lost(1135).unfinished(85).stale(525),
     ]);
 }
 
@@ -255,8 +253,8 @@ async fn five_minute_cronjobs_of_many_namespaces_are_the_overload() {
     let case = in_an_overload_of_five_minute_cronjobs(20).await;
     case.assert_within(&[
         runs("quiet/frequent", 120).within(30, 60),
-        runs("busy/forbid", 2000).within(840, 1220).lost(1132).unfinished(260).stale(360),
-        runs("busy/replace", 2000).within(660, 1170).lost(910).unfinished(820).stale(610),
+        runs("busy/forbid", 2000).within(905, 910).lost(895).unfinished(25).stale(705),
+        runs("busy/replace", 2000).within(635, 665).lost(1175).unfinished(20).stale(450),
     ]);
 }
 
