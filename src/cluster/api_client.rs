@@ -35,7 +35,7 @@ use super::exchange::exchange;
 use super::failure::{lease_timeout_failure, reconnect_failure, timeout_failure};
 use super::limit::{Concurrency, Limit};
 use super::metrics::RequestMetrics;
-use super::permits::{Permit, Permits, RequestKind, WaitingStart};
+use super::permits::{Permit, Permits, RequestKind};
 use super::rate_limit::{RateLimit, RateLimiter};
 use super::slots::{LoadSignal, OpenRequest, Slot, Slots};
 use super::ticket::{Lane, Ticket};
@@ -169,16 +169,6 @@ impl ApiClient {
     /// and have no deadline.
     pub(crate) fn unqueued(&self) -> &Client {
         &self.inner.client
-    }
-
-    /// Counts a Job that waits for the scheduler as part of a burst, until the result is dropped.
-    pub(crate) fn add_waiting_run(&self, namespace: &Arc<str>) -> WaitingStart {
-        self.inner.permits.add_waiting_run(namespace)
-    }
-
-    /// Whether the bookkeeping of `namespace` yields to the starts of a burst right now.
-    pub(super) fn is_yielding(&self, namespace: &str) -> bool {
-        self.inner.permits.is_yielding(namespace)
     }
 
     /// Records a wait that has taken place outside this client.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::permits::RequestKind;
 use crate::model::{Class, Flavor, RequestGroup, WallTime};
 
-/// Returns whether something about a queued request is still true. It must not block.
+/// Returns whether the decision behind a request still stands. It must not block.
 pub(crate) type Check<'a> = &'a (dyn Fn() -> bool + Sync);
 
 /// How one request waits in the client.
@@ -24,27 +24,15 @@ pub struct Ticket<'a> {
     pub(crate) precedes_create: bool,
     /// The request is withdrawn if it is still queued at this time.
     pub(crate) send_by: Option<WallTime>,
-    /// Whether the decision behind the request stands. The request is withdrawn if this fails when its turn comes.
+    /// The request is withdrawn if this fails when its turn comes.
     pub(crate) check: Option<Check<'a>>,
-    /// For as long as this holds, the request yields to the starts of a burst in its namespace.
-    pub(crate) is_bookkeeping: Option<Check<'a>>,
 }
 
 impl Ticket<'_> {
     /// A request that goes last among its kind and is never withdrawn.
     pub fn new(purpose: &'static str, namespace: Arc<str>, lane: Lane) -> Self {
-        Self {
-            purpose,
-            namespace,
-            lane,
-            group: RequestGroup::Other,
-            class: Class::Other,
-            kind: None,
-            precedes_create: false,
-            send_by: None,
-            check: None,
-            is_bookkeeping: None,
-        }
+        let (group, class) = (RequestGroup::Other, Class::Other);
+        Self { purpose, namespace, lane, group, class, kind: None, precedes_create: false, send_by: None, check: None }
     }
 
     /// Without a kind of its own, the lane selects one.

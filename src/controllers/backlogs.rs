@@ -19,10 +19,6 @@ pub(super) trait Scheduler: Send + Sync {
     /// The group of the requests for `job` and its Pods.
     fn group_of(&self, job: &Job) -> RequestGroup;
 
-    /// Whether `job` is a scheduled run whose end may be counted some minutes late, because no run and no time limit
-    /// depends on it.
-    fn end_can_wait(&self, job: &Job, now: WallTime) -> bool;
-
     fn enqueue(&self, cronjob: &ObjectKey);
 }
 
@@ -76,11 +72,6 @@ impl Backlogs {
     /// See [`Scheduler::group_of`].
     pub(super) fn group_of(&self, job: &Job) -> RequestGroup {
         self.scheduler.get().map_or(RequestGroup::Other, |scheduler| scheduler.group_of(job))
-    }
-
-    /// See [`Scheduler::end_can_wait`].
-    pub(super) fn end_can_wait(&self, job: &Job, now: WallTime) -> bool {
-        self.scheduler.get().is_some_and(|scheduler| scheduler.end_can_wait(job, now))
     }
 
     /// Adds a reconcile of `job` to the backlog of its CronJob. Returns `None` if this process runs no such CronJob.

@@ -82,11 +82,6 @@ impl Backlog {
         self.waiting.contains_key(namespace)
     }
 
-    /// The waiting batches of `namespace`, oldest first.
-    pub(crate) fn batches_of(&self, namespace: &str) -> impl Iterator<Item = &Batch> {
-        self.waiting.get(namespace).into_iter().flat_map(BTreeMap::values).map(Box::as_ref)
-    }
-
     /// Any namespace that has a waiting batch.
     pub(crate) fn any_namespace(&self) -> Option<Arc<str>> {
         self.waiting.keys().next().cloned()

@@ -15,7 +15,6 @@
 //!   which they were recorded.
 //! - Events with the same object, type and reason are merged in the backlog only if they have to wait there.
 //! - Events have only a few permits of the API client.
-//! - A namespace's routine events stay in the backlog while it yields to a burst.
 //! - Namespaces take turns. Several whose writes hang can delay the others until their first responses.
 //!
 //! `docs/adr/0021-own-event-recorder.md` explains why this uses core/v1 instead of events.k8s.io and kube's recorder.
@@ -37,7 +36,7 @@ use futures::stream::FuturesUnordered;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use self::backlog::Backlog;
@@ -47,7 +46,6 @@ use self::write::{RETRY_DELAY, Writer};
 use super::api_client::ApiClient;
 use super::limit::Limit;
 use super::metrics::{EventMetrics, LaneMetrics};
-use super::permits::{CHECK_YIELD_EVERY, LONGEST_YIELD};
 use super::slots::{Slot, Slots};
 use super::ticket::{Lane, Ticket};
 use crate::clock::Clock;
@@ -55,9 +53,6 @@ use crate::model::{EventContent, EventType, LONGEST_MESSAGE_BYTES, ObjectReferen
 
 /// Under lasting overload events fall ever further behind. Without this limit, they would take more memory than the caches.
 const LONGEST_WAIT: TimeDelta = TimeDelta::minutes(10);
-
-/// No more events of a namespace yield to a burst, because a later Warning has to wait for all of them.
-const MOST_YIELDING: usize = 50;
 
 /// Options of the recorder.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,7 +99,9 @@ impl EventRecorder {
     /// Queues `event`, with the current time, for the object `about`. `component` becomes `source.component`.
     pub fn record(&self, component: &'static str, about: ObjectReference, mut event: EventContent) {
         self.metrics.recorded.inc();
-        if is_routine(&event) && self.budget.as_ref().is_some_and(|budget| !budget.take(&about.namespace)) {
+        // An event for one scheduled time explains why a run did not start, so it is exempt from the budget.
+        let is_routine = event.event_type == EventType::Normal && event.due_minutes.is_none();
+        if is_routine && self.budget.as_ref().is_some_and(|budget| !budget.take(&about.namespace)) {
             self.metrics.dropped_budget.inc();
             return;
         }
@@ -126,17 +123,11 @@ impl EventRecorder {
     }
 }
 
-/// Whether `event` only tells that all goes well. An event for one scheduled time explains why a run did not start.
-fn is_routine(event: &EventContent) -> bool {
-    event.event_type == EventType::Normal && event.due_minutes.is_none()
-}
-
 /// The background task that writes the events of all clones of an [`EventRecorder`].
 pub struct EventTask {
     queue: mpsc::Receiver<RecordedEvent>,
     backlog: Backlog,
     client: ApiClient,
-    clock: Clock,
     correlator: Correlator,
     rng: StdRng,
     options: EventOptions,
@@ -156,7 +147,6 @@ pub fn event_recorder(
         queue: receive,
         backlog: Backlog::default(),
         client,
-        clock: clock.clone(),
         correlator: Correlator::new(clock),
         rng: StdRng::seed_from_u64(options.seed),
         options,
@@ -174,8 +164,6 @@ impl EventTask {
         // An event needs a permit to leave the backlog. Each namespace with a backlog requests one permit at a time, so
         // that no namespace waits behind the backlog of another.
         let mut permit_requests = FuturesUnordered::<BoxFuture<'static, (Arc<str>, Slot)>>::new();
-        // The namespaces whose events yield to a burst. Each is returned when it is time to check that again.
-        let mut yielding = FuturesUnordered::<BoxFuture<'static, Arc<str>>>::new();
         loop {
             let may_write = writer.len() < self.options.under_way;
             let has_capacity = self.backlog.len() < self.options.queue;
@@ -185,17 +173,12 @@ impl EventTask {
                 () = stop.cancelled() => break,
                 () = writer.finish_one() => {}
                 Some((namespace, permit)) = permit_requests.next(), if may_write => {
-                    if self.yields(&namespace) {
-                        yielding.push(wait_for_next_check(namespace));
-                        continue;
-                    }
                     self.write_next(&namespace, Some(permit), &mut writer);
                     self.rank_by_backlog(&namespace, &permits, &writer);
                     if self.backlog.has(&namespace) {
                         permit_requests.push(request_permit(permits.clone(), namespace));
                     }
                 }
-                Some(namespace) = yielding.next() => permit_requests.push(request_permit(permits.clone(), namespace)),
                 recorded = self.queue.recv(), if has_capacity => match recorded {
                     Some(recorded) => {
                         let namespace = Arc::from(&*recorded.about.namespace);
@@ -212,18 +195,6 @@ impl EventTask {
         if timeout(flush, self.flush(&mut writer)).await.is_err() {
             tracing::warn!(left = writer.len(), "events lost at shutdown");
         }
-    }
-
-    /// Whether the events of `namespace` wait for the starts of a burst (rule `starts-before-bookkeeping`). They yield
-    /// here, because in the API client they would hold the permits and slots that other namespaces need.
-    fn yields(&self, namespace: &str) -> bool {
-        if self.backlog.len_of(namespace) > MOST_YIELDING || !self.client.is_yielding(namespace) {
-            return false;
-        }
-        let oldest_allowed = self.clock.wall() - LONGEST_YIELD;
-        self.backlog
-            .batches_of(namespace)
-            .all(|batch| is_routine(&batch.recorded.event) && batch.first > oldest_allowed)
     }
 
     /// Adds an event to the backlog, and drops those of its namespace that have waited for [`LONGEST_WAIT`]. Returns the
@@ -286,13 +257,6 @@ fn request_permit(permits: Arc<Slots>, namespace: Arc<str>) -> BoxFuture<'static
     Box::pin(async move {
         let permit = permits.enter(&Ticket::new("write event", namespace.clone(), Lane::Event)).await;
         (namespace, permit)
-    })
-}
-
-fn wait_for_next_check(namespace: Arc<str>) -> BoxFuture<'static, Arc<str>> {
-    Box::pin(async move {
-        sleep(CHECK_YIELD_EVERY).await;
-        namespace
     })
 }
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::Permit;
 use super::table::{Row, Source};
-use crate::model::{Class, RequestGroup};
+use crate::model::{ByGroup, Class, RequestGroup};
 
 /// How long requests may queue at a webhook.
 const QUEUE_DELAY: Duration = Duration::from_millis(500);
@@ -18,41 +18,11 @@ const LATE: Duration = Duration::from_secs(2);
 const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// A response this slow counts as a timeout, because with `failurePolicy: Ignore` a timeout looks like a success.
 const SLOW: Duration = Duration::from_secs(5);
-/// Responses that take this much longer than those of an idle API server show that it is busy.
-const BUSY_DELAY: Duration = Duration::from_millis(50);
 /// A flow keeps no more earned permits, because no row has that many.
 const MOST_EARNED: usize = 64;
 
 /// The order within a list: class, then arrival.
 pub(super) type Rank = (Class, u64);
-
-/// Selects one of the lists of a flow.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Line {
-    TimeSensitive,
-    Other,
-    /// The requests that may yield to a burst. They are apart so that no other request waits behind them afterwards.
-    Bookkeeping,
-}
-
-impl Line {
-    pub(super) const ALL: [Self; 3] = [Self::TimeSensitive, Self::Other, Self::Bookkeeping];
-
-    /// The list for the ordinary requests of `group`.
-    pub(super) fn of(group: RequestGroup) -> Self {
-        match group {
-            RequestGroup::TimeSensitive => Self::TimeSensitive,
-            RequestGroup::Other => Self::Other,
-        }
-    }
-
-    pub(super) fn group(self) -> RequestGroup {
-        match self {
-            Self::TimeSensitive => RequestGroup::TimeSensitive,
-            Self::Other | Self::Bookkeeping => RequestGroup::Other,
-        }
-    }
-}
 
 /// The order of the lists that wait for the same permits. The lowest goes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,11 +36,10 @@ pub(super) struct Position {
     next: Rank,
 }
 
-/// All its lists pass the same webhooks, so what the responses to one have shown also holds for the others.
+/// Both groups pass the same webhooks, so what the responses to one have shown also holds for the other.
 #[derive(Default)]
 pub(super) struct Flow {
-    /// By [`Line`].
-    lists: [List; 3],
+    lists: ByGroup<List>,
     earned_in_flight: usize,
     /// When each earned permit expires.
     earned: Vec<Instant>,
@@ -78,12 +47,10 @@ pub(super) struct Flow {
     fastest: Option<Duration>,
     /// Whether the last response timed out, or nearly did.
     pub(super) is_slow: bool,
-    /// The moving average of how much longer its responses take than those of an idle API server.
-    delay: Option<Duration>,
     last_released: Option<Instant>,
 }
 
-/// The requests of one [`Line`] in a flow. It has its own place in the order, or a namespace's frequent runs would keep its
+/// The requests of one group in a flow. It has its own place in the order, or a namespace's frequent runs would keep its
 /// daily ones at the back.
 #[derive(Default)]
 struct List {
@@ -97,41 +64,24 @@ struct List {
 }
 
 impl Flow {
-    pub(super) fn push(&mut self, line: Line, rank: Rank, sender: oneshot::Sender<Permit>, now: Instant) {
+    pub(super) fn push(&mut self, group: RequestGroup, rank: Rank, sender: oneshot::Sender<Permit>, now: Instant) {
         // A webhook may have become slower since the last burst.
         if self.is_idle_for(SLOW, now) {
             self.fastest = None;
         }
-        let (list, (_, sequence)) = (&mut self.lists[line as usize], rank);
+        let (list, (_, sequence)) = (&mut self.lists[group], rank);
         list.arrived.get_or_insert(sequence);
         list.waiting.insert(rank, sender);
     }
 
-    pub(super) fn remove(&mut self, rank: Rank) -> Option<oneshot::Sender<Permit>> {
-        self.lists.iter_mut().find_map(|list| list.waiting.remove(&rank))
+    pub(super) fn remove(&mut self, group: RequestGroup, rank: Rank) -> Option<oneshot::Sender<Permit>> {
+        self.lists[group].waiting.remove(&rank)
     }
 
-    /// Makes an ordinary request of one that was bookkeeping, if it still waits.
-    pub(super) fn stop_yielding(&mut self, rank: Rank, now: Instant) {
-        if let Some(sender) = self.remove(rank) {
-            self.push(Line::Other, rank, sender, now);
-        }
-    }
-
-    /// Whether `line` has requests that yield while a burst advances.
-    pub(super) fn yields(&self, line: Line) -> bool {
-        line == Line::Bookkeeping && self.is_server_busy() && !self.lists[line as usize].waiting.is_empty()
-    }
-
-    /// Beside an idle API server, the starts gain nothing if other requests yield.
-    pub(super) fn is_server_busy(&self) -> bool {
-        self.delay >= Some(BUSY_DELAY)
-    }
-
-    /// Starts a request in the turn of `line`, unless the earned permit that it has waited for has expired.
+    /// Starts a request in the turn of `group`, unless the earned permit that it has waited for has expired.
     pub(super) fn take(
         &mut self,
-        line: Line,
+        group: RequestGroup,
         source: Source,
         sequence: u64,
         now: Instant,
@@ -140,9 +90,9 @@ impl Flow {
         if !self.may_take(source) {
             return None;
         }
-        let served = self.line_to_serve(line);
-        let (_, sender) = self.lists[served as usize].waiting.pop_first()?;
-        let list = &mut self.lists[line as usize];
+        let served = self.list_to_serve(group);
+        let (_, sender) = self.lists[served].waiting.pop_first()?;
+        let list = &mut self.lists[group];
         list.in_flight += 1;
         list.last_served = Some(sequence);
         self.earned_in_flight += usize::from(source.is_earned());
@@ -151,33 +101,31 @@ impl Flow {
 
     /// Within a flow the earliest deadline goes first, also in the turn of the other group. A namespace's runs that can
     /// wait would otherwise take half of the permits from those that are about to be missed.
-    fn line_to_serve(&self, turn: Line) -> Line {
-        let next_class = |line| self.lists[line as usize].waiting.first_key_value().map(|((class, _), _)| *class);
-        match (next_class(Line::TimeSensitive), next_class(turn)) {
-            (Some(time_sensitive), Some(own)) if time_sensitive < own => Line::TimeSensitive,
+    fn list_to_serve(&self, turn: RequestGroup) -> RequestGroup {
+        let next_class = |group| self.lists[group].waiting.first_key_value().map(|((class, _), _)| *class);
+        match (next_class(RequestGroup::TimeSensitive), next_class(turn)) {
+            (Some(time_sensitive), Some(own)) if time_sensitive < own => RequestGroup::TimeSensitive,
             _ => turn,
         }
     }
 
-    pub(super) fn release(&mut self, permit: &Permit, idle_latency: Duration, now: Instant) {
-        self.lists[permit.line as usize].in_flight -= 1;
+    pub(super) fn release(&mut self, permit: &Permit, now: Instant) {
+        self.lists[permit.group].in_flight -= 1;
         self.earned_in_flight -= usize::from(permit.source.is_earned());
         self.last_released = Some(now);
         if let Some((code, latency)) = permit.response {
-            let delay = latency.saturating_sub(idle_latency);
-            self.delay = Some(self.delay.map_or(delay, |average| (3 * average + delay) / 4));
             self.on_response(permit.kind.row(), code, latency, now);
         }
     }
 
     pub(super) fn waiting(&self) -> usize {
-        self.lists.iter().map(|list| list.waiting.len()).sum()
+        self.lists.values().map(|list| list.waiting.len()).sum()
     }
 
-    /// Where `line` waits for the permits of `source`, if it does. `backlog` counts the waiting requests of
+    /// Where the list of `group` waits for the permits of `source`, if it does. `backlog` counts the waiting requests of
     /// the namespace.
-    pub(super) fn position(&self, line: Line, source: Source, backlog: usize) -> Option<Position> {
-        let list = &self.lists[line as usize];
+    pub(super) fn position(&self, group: RequestGroup, source: Source, backlog: usize) -> Option<Position> {
+        let list = &self.lists[group];
         let (&next, _) = list.waiting.first_key_value()?;
         if !self.may_take(source) {
             return None;
@@ -185,7 +133,7 @@ impl Flow {
         // New flows go first for the reserve, by their deadlines. For the other permits new lists join at the back, so
         // that a stream of them starves no other.
         let (backlog, last_served) = match source {
-            Source::Reserved => (backlog, self.lists.iter().filter_map(|list| list.last_served).max()),
+            Source::Reserved => (backlog, self.lists.values().filter_map(|list| list.last_served).max()),
             _ => (0, list.last_served.or(list.arrived)),
         };
         let (can_wait, last_served) = (next.0 != Class::First, last_served.unwrap_or(0));
@@ -197,7 +145,7 @@ impl Flow {
     }
 
     fn in_flight(&self) -> usize {
-        self.lists.iter().map(|list| list.in_flight).sum()
+        self.lists.values().map(|list| list.in_flight).sum()
     }
 
     fn may_take(&self, source: Source) -> bool {

@@ -3,7 +3,6 @@
 //! A serial webhook handles one request at a time. The permits must keep its latency below the webhook timeout without
 //! slowing down writes to fast webhooks.
 
-mod bookkeeping;
 mod groups;
 
 use futures::future::join_all;

@@ -68,7 +68,6 @@ impl Calls {
             precedes_create: priority.precedes_create,
             send_by: priority.send_by,
             check,
-            is_bookkeeping: None,
         }
     }
 

@@ -108,8 +108,7 @@ impl CronJobController {
         engine.concurrency = Reads::CONCURRENCY;
         let reads = TermQueue::new(Reads(shared.clone()), engine);
         if let Some(backlogs) = &shared.backlogs {
-            let (own_cronjobs, table) = (shared.own_cronjobs.clone(), shared.table.clone());
-            backlogs.connect(CronJobScheduler { own_cronjobs, table, queue: queue.downgrade() });
+            backlogs.connect(CronJobScheduler { own_cronjobs: shared.own_cronjobs.clone(), queue: queue.downgrade() });
         }
         let weak = queue.downgrade();
         shared.monitor_io.connect(move |key| weak.send(key.clone(), Message::Changed(Wake::Listed)), reads.downgrade());

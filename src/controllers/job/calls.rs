@@ -9,7 +9,7 @@ use crate::api::{
     job_status_patch, pod_body, query_text, release_patch, untrack_patch,
 };
 use crate::cache::CachedPod;
-use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, Ticket, WaitingStart};
+use crate::cluster::{ApiClient, Cached, Check, Lane, Objects, Patch, Received, Ticket};
 use crate::jobs::{Answer, Call, IndexAdditions, PodAdditions, PodList, PodPatch};
 use crate::model::{
     ApiFailure, BatchJob, BatchJobStatus, Class, Flavor, LabelSelector, ObjectKey, RequestGroup, WallTime,
@@ -56,11 +56,6 @@ impl Calls {
     pub(super) fn on_turn(&self, waited: Duration) {
         tracing::debug!(scheduler_s = seconds_field(waited), "Job has had its turn at the scheduler");
         self.api.on_wait(Stage::Scheduler, waited);
-    }
-
-    /// See [`ApiClient::add_waiting_run`].
-    pub(super) fn add_waiting_run(&self, namespace: &Arc<str>) -> WaitingStart {
-        self.api.add_waiting_run(namespace)
     }
 
     pub(super) fn is_stopping(&self) -> bool {

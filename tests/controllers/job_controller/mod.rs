@@ -2,7 +2,6 @@
 
 mod active_deadline;
 mod backlog;
-mod bookkeeping;
 mod burst;
 mod case;
 mod core;
@@ -12,6 +11,7 @@ mod deadlines;
 mod deleted;
 mod held;
 mod indexed;
+mod inside_burst;
 mod lifecycle;
 mod midnight;
 mod nodes;

@@ -1,21 +1,16 @@
-//! Rule `starts-before-bookkeeping`: what it gains in a burst, and that it costs no other run. All limits are the
-//! defaults.
+//! Waves, chains, pools, failures and a failover in a burst, in which statuses queue for long enough to be withdrawn. All
+//! limits are the defaults.
 //!
-//! Unless a test says otherwise, each bound is the figure of version 0.10.0, plus a fifth or two seconds.
+//! Each bound is the figure without rule `outdated-status-withdrawn`, plus a fifth or two seconds.
 
-use std::time::Duration;
-
-use cronjob_controller::sandbox::call::Verb;
-use cronjob_controller::sandbox::faults::{Action, Fault};
 use http::Method;
 use serde_json::{Value, json};
 
 use super::backlog::{Announced, elect, restart_with_all_controllers, restart_with_receiver};
-use super::case::{Bounds, Case, runs};
+use super::case::{Case, runs};
 use super::crowd::{CronJobs, FAILS, HANGS, LACKS_SECRET, MIDNIGHT, POD_SECONDS, Run, world_with_server};
 use crate::job_controller::world::*;
 
-const EVERY_FIVE_MINUTES: &str = "1-59/5 * * * *";
 /// The API server then takes 66 writes a second, of which a run needs about ten.
 const BUSY_MS: u64 = 15;
 const LINKS: [&str; 5] = ["first", "second", "third", "fourth", "fifth"];
@@ -54,20 +49,6 @@ async fn list(world: &World, path: &str) -> Vec<Value> {
     std::mem::take(list["items"].as_array_mut().unwrap())
 }
 
-/// The Pods have a node after at most four fifths of the time, and the Jobs are complete no later.
-#[tokio::test(start_paused = true)]
-#[ignore = "slow"]
-async fn starts_before_bookkeeping() {
-    // In one namespace, rule `event-budget` drops some of the three events of each run.
-    for (namespaces, to_node_s, complete_s, fewest_events) in [(1, 61, 120, 2400), (100, 60, 115, 3000)] {
-        let case = Case::start(world_with_server(BUSY_MS, 0).await, &[burst(namespaces)]).await;
-        case.pass_until(5, 0).await;
-        case.assert_within(&[runs("busy/daily", 1000).within(to_node_s, complete_s)]);
-        let events = list(&case.world, "/api/v1/events").await.len();
-        assert!(events >= fewest_events, "{events} events");
-    }
-}
-
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn waves_pools_and_chains_are_no_later_inside_or_outside_a_burst() {
@@ -94,29 +75,6 @@ async fn waves_pools_and_chains_are_no_later_inside_or_outside_a_burst() {
         runs("chain/fourth", 1).within(73, 92),
         runs("chain/fifth", 1).within(93, 112),
     ]);
-}
-
-#[tokio::test(start_paused = true)]
-#[ignore = "slow"]
-async fn jobs_that_may_not_yield_are_counted_while_the_burst_starts() {
-    let inside = |name| CronJobs::new("busy", 20, 1, MIDNIGHT).named(name);
-    let kinds = [
-        CronJobs::new("few", 3, 4, MIDNIGHT),
-        inside("owing").with_annotation("missed-runs", "all"),
-        inside("watched").with_annotation("succeed-within", "2d"),
-        burst(100),
-    ];
-    let case = Case::start(world_with_server(BUSY_MS, 0).await, &kinds).await;
-    case.pass_until(4, 0).await;
-    for kind in &kinds[..3] {
-        let mut early_runs = case.nodes.runs(kind.home, kind.name);
-        early_runs.retain(|run| run.bound[0].num_seconds() < 35);
-        assert!(early_runs.len() >= 3, "{}: {early_runs:?}", kind.name);
-        for run in early_runs {
-            let counted_s = (run.completed.unwrap() - run.bound[0]).num_seconds() - POD_SECONDS;
-            assert!(counted_s <= 5, "{}: {run:?}", kind.name);
-        }
-    }
 }
 
 /// The seconds from the scheduled time until the receiver was told of the CronJob `name`.
@@ -168,87 +126,6 @@ async fn retries_are_no_later_inside_a_burst() {
     assert!(waits_s[49] <= 26 && waits_s[74] <= 37 && waits_s[99] <= 86, "{waits_s:?}");
 }
 
-/// Three namespaces have a burst behind a `webhook`. The API server is idle, so the healthy namespaces have nothing to
-/// yield to, although the `large` ones have a backlog of their own.
-async fn beside_a_webhook(latency_ms: u64, webhook: Fault) -> Case {
-    let world = world_with_server(1, latency_ms).await;
-    let slow = CronJobs::new("slow", 3, 400, MIDNIGHT);
-    for namespace in slow.namespace_names() {
-        world.sandbox.faults().install(webhook.clone().namespace(&namespace));
-    }
-    let kinds = [slow, CronJobs::new("large", 2, 50, MIDNIGHT), CronJobs::new("small", 3, 1, MIDNIGHT)];
-    let case = Case::start(world, &kinds).await;
-    case.pass_until(4, 0).await;
-    case
-}
-
-fn on_creates(delay_ms: u64) -> Fault {
-    Fault::new(Action::Delay(Duration::from_millis(delay_ms))).on(Verb::Create)
-}
-
-fn with_healthy_namespaces(slow: Bounds) -> [Bounds; 3] {
-    [slow, runs("large/c", 100).within(4, 20), runs("small/c", 3).within(2, 17)]
-}
-
-#[tokio::test(start_paused = true)]
-#[ignore = "slow"]
-async fn healthy_namespaces_are_no_later_beside_creates_that_are_slow_or_hang() {
-    let case = beside_a_webhook(50, on_creates(300)).await;
-    case.assert_within(&with_healthy_namespaces(runs("slow/c", 1200).within(39, 57)));
-    let case = beside_a_webhook(50, on_creates(10_000)).await;
-    case.assert_within(&with_healthy_namespaces(runs("slow/c", 1200).within(180, 180).lost(1140).unfinished(6)));
-}
-
-#[tokio::test(start_paused = true)]
-#[ignore = "slow"]
-async fn healthy_namespaces_are_no_later_beside_a_webhook_that_also_sees_statuses() {
-    let case = beside_a_webhook(50, on_creates(300).on(Verb::Patch)).await;
-    case.assert_within(&with_healthy_namespaces(runs("slow/c", 1200).within(39, 79)));
-    // This webhook looks like a busy API server, so the slow namespaces yield and gain nothing. 0.10.0 leaves 659 of
-    // their Jobs unfinished.
-    let case = beside_a_webhook(50, on_creates(1500).on(Verb::Patch)).await;
-    case.assert_within(&with_healthy_namespaces(runs("slow/c", 1200).within(175, 180).unfinished(960)));
-}
-
-#[tokio::test(start_paused = true)]
-#[ignore = "slow"]
-async fn a_distant_api_server_does_not_count_as_busy() {
-    beside_a_webhook(250, on_creates(300)).await.assert_within(&[
-        runs("slow/c", 1200).within(63, 82),
-        runs("large/c", 100).within(8, 25),
-        runs("small/c", 3).within(2, 19),
-    ]);
-}
-
-#[tokio::test(start_paused = true)]
-#[ignore = "slow"]
-async fn runs_every_five_minutes_succeed_in_a_burst() {
-    let often = CronJobs::new("busy", 50, 2, EVERY_FIVE_MINUTES).named("often");
-    let case = Case::start(world_with_server(BUSY_MS, 0).await, &[long_burst(), often]).await;
-    case.pass_until(12, 30).await;
-    case.assert_within(&[runs("busy/daily", 2500).within(238, 355), runs("busy/often", 300).within(243, 357)]);
-}
-
-/// The API server can take about 1,200 of these 1,500 runs in five minutes. Version 0.10.0 loses 679 runs and leaves 1,129
-/// unfinished. Most of the former now start late, so the bounds are a tenth above this version's figures.
-#[tokio::test(start_paused = true)]
-#[ignore = "slow"]
-async fn runs_every_five_minutes_succeed_in_a_lasting_overload_and_their_jobs_stop_growing() {
-    let keeps_one = json!({"successfulJobsHistoryLimit": 1});
-    let often = CronJobs::new("busy", 50, 30, EVERY_FIVE_MINUTES).named("often").with_spec(keeps_one);
-    let daily = CronJobs::new("busy", 50, 2, "6 10 * * *").named("daily");
-    let case = Case::start(world_with_server(30, 0).await, &[often, daily]).await;
-    for minute in [10, 15, 20, 25] {
-        case.pass_until(minute, 59).await;
-        let jobs = list(&case.world, "/apis/batch/v1/jobs").await.len();
-        assert!(jobs <= 2 * 1500 + 100, "{jobs} Jobs are more than one finished and one active for each CronJob");
-    }
-    case.assert_within(&[
-        runs("busy/often", 7500).within(480, 595).lost(210).unfinished(560).stale(690),
-        runs("busy/daily", 100).within(83, 260),
-    ]);
-}
-
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_new_leader_repeats_no_pod_of_the_jobs_that_have_no_status() {
@@ -261,13 +138,10 @@ async fn a_new_leader_repeats_no_pod_of_the_jobs_that_have_no_status() {
         let jobs = list(&case.world, "/apis/batch/v1/jobs").await;
         let with_status = jobs.iter().filter(|job| job["status"]["startTime"].is_string()).count();
         let without_status = list(&case.world, "/api/v1/pods").await.len() - with_status;
-        assert!(without_status > 1500, "only {without_status} Jobs have a Pod and no status");
+        assert!(without_status > 400, "only {without_status} Jobs have a Pod and no status");
 
         if !is_killed {
-            let began = case.world.clock.mono();
             case.world.stop().await;
-            let took = case.world.clock.mono() - began;
-            assert!(took <= seconds(8), "no run has started for {took:?}");
         }
         elect(&mut case.world, "second");
         restart_with_all_controllers(&mut case.world).await;
