@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use super::classify::{count, is_finished};
-use crate::model::{BatchJobStatus, Pod};
+use super::classify::count;
+use crate::model::{BatchJobStatus, Pod, PodPhase};
 
 /// Whether all that `queued` adds to the `stored` status is that Pods are active, and the Job's `pods` show that all of
-/// those have ended. The next status then replaces it.
+/// those have succeeded. The next status then replaces it.
+///
+/// After a failure the status is kept. Two writes would count the Pod in its place, and the retry would wait for both.
 pub(crate) fn is_outdated(stored: &BatchJobStatus, queued: &BatchJobStatus, pods: &[Arc<Pod>]) -> bool {
-    if queued.active == 0 || !pods.iter().all(|pod| is_finished(pod)) {
+    if queued.active == 0 || !pods.iter().all(|pod| pod.phase == PodPhase::Succeeded) {
         return false;
     }
     // The cache may not show the newest Pods yet.
@@ -40,7 +42,7 @@ mod tests {
     use super::super::fixtures::{at, ended, running};
     use super::super::names::condition;
     use super::*;
-    use crate::model::{ConditionStatus, PodPhase, UncountedPods};
+    use crate::model::{ConditionStatus, UncountedPods};
 
     /// The first status of a Job with this many active Pods.
     fn started(active: i32) -> BatchJobStatus {
@@ -57,8 +59,9 @@ mod tests {
     }
 
     #[test]
-    fn a_status_is_outdated_once_the_cache_shows_the_end_of_all_its_active_pods() {
-        assert!(is_first_outdated(2, [succeeded("a"), ended(PodPhase::Failed, running("b"))]));
+    fn a_status_is_outdated_once_the_cache_shows_the_success_of_all_its_active_pods() {
+        assert!(is_first_outdated(2, [succeeded("a"), succeeded("b")]));
+        assert!(!is_first_outdated(2, [succeeded("a"), ended(PodPhase::Failed, running("b"))]));
         assert!(!is_first_outdated(2, [succeeded("a"), running("b")]));
         assert!(!is_first_outdated(2, [succeeded("a")]));
         assert!(!is_first_outdated(1, [Pod { tracked: false, ..succeeded("counted") }]));

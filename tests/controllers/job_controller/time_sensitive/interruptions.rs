@@ -64,7 +64,7 @@ async fn the_leader_crashes_in_a_burst_in_one_namespace() {
 async fn the_leader_crashes_in_a_burst_in_many_namespaces() {
     let case = interrupted(Upheaval::Failover, 40).await;
     case.assert_within(&[
-        runs("busy/daily", 800).within(250, 350),
+        runs("busy/daily", 800).within(280, 315),
         runs("busy/timed", 40).within(55, 90),
         runs("busy/frequent", 110).within(50, 85),
         runs("quiet/frequent", 110).within(35, 75),
@@ -94,7 +94,7 @@ async fn the_leader_is_rolled_out_in_a_burst_in_one_namespace() {
 async fn the_leader_is_rolled_out_in_a_burst_in_many_namespaces() {
     let case = interrupted(Upheaval::Rollout, 40).await;
     case.assert_within(&[
-        runs("busy/daily", 800).within(230, 330),
+        runs("busy/daily", 800).within(255, 295),
         runs("busy/timed", 40).within(50, 75),
         runs("busy/frequent", 110).within(40, 75),
         runs("quiet/frequent", 110).within(35, 70),
@@ -109,7 +109,7 @@ async fn the_leader_is_rolled_out_in_a_burst_in_many_namespaces() {
 async fn the_schedules_are_edited_in_a_burst_in_one_namespace() {
     let case = interrupted(Upheaval::Edit, 1).await;
     case.assert_within(&[
-        runs("busy/daily", 800).within(240, 340),
+        runs("busy/daily", 800).within(265, 300),
         runs("busy/timed", 40).within(13, 45),
         runs("busy/frequent", 110).within(17, 45),
         runs("quiet/frequent", 110).within(14, 35),
@@ -124,7 +124,7 @@ async fn the_schedules_are_edited_in_a_burst_in_one_namespace() {
 async fn the_schedules_are_edited_in_a_burst_in_many_namespaces() {
     let case = interrupted(Upheaval::Edit, 40).await;
     case.assert_within(&[
-        runs("busy/daily", 800).within(240, 330),
+        runs("busy/daily", 800).within(285, 305),
         runs("busy/timed", 40).within(40, 75),
         runs("busy/frequent", 110).within(45, 75),
         runs("quiet/frequent", 110).within(40, 70),

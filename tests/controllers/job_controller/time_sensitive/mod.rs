@@ -68,7 +68,7 @@ async fn time_sensitive_first() {
 async fn a_burst_in_one_namespace_loses_no_run_of_that_namespace() {
     let case = in_a_burst(1).await;
     case.assert_within(&[
-        runs("busy/daily", 800).within(230, 330),
+        runs("busy/daily", 800).within(255, 295),
         runs("busy/timed", 40).within(13, 40),
         runs("busy/frequent", 60).within(17, 45),
         runs("quiet/frequent", 60).within(15, 35),
@@ -253,7 +253,7 @@ async fn five_minute_cronjobs_of_many_namespaces_are_the_overload() {
     let case = in_an_overload_of_five_minute_cronjobs(20).await;
     case.assert_within(&[
         runs("quiet/frequent", 120).within(30, 60),
-        runs("busy/forbid", 2000).within(905, 910).lost(895).unfinished(25).stale(705),
+        runs("busy/forbid", 2000).within(905, 910).lost(895).unfinished(31).stale(705),
         runs("busy/replace", 2000).within(635, 665).lost(1175).unfinished(20).stale(450),
     ]);
 }
