@@ -3,6 +3,8 @@
 //!
 //! Each bound is the figure without rule `outdated-status-withdrawn`, plus a fifth or two seconds.
 
+use cronjob_controller::sandbox::call::{Subresource, Verb};
+use cronjob_controller::sandbox::faults::Fault;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -126,27 +128,61 @@ async fn retries_are_no_later_inside_a_burst() {
     assert!(waits_s[49] <= 26 && waits_s[74] <= 37 && waits_s[99] <= 86, "{waits_s:?}");
 }
 
+/// Starts the long burst under a first leader.
+async fn start_long_burst(mut world: World) -> Case {
+    elect(&mut world, "first");
+    restart_with_all_controllers(&mut world).await;
+    Case::start(world, &[long_burst()]).await
+}
+
+async fn jobs_with_a_pod_and_no_status(world: &World) -> usize {
+    let jobs = list(world, "/apis/batch/v1/jobs").await;
+    let with_status = jobs.iter().filter(|job| job["status"]["startTime"].is_string()).count();
+    list(world, "/api/v1/pods").await.len() - with_status
+}
+
+/// Lets a second leader finish the burst.
+async fn fail_over(case: &mut Case, is_killed: bool) {
+    if !is_killed {
+        case.world.stop().await;
+    }
+    elect(&mut case.world, "second");
+    restart_with_all_controllers(&mut case.world).await;
+    case.pass_until(10, 0).await;
+}
+
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_new_leader_repeats_no_pod_of_the_jobs_that_have_no_status() {
     for (is_killed, to_node_s, complete_s) in [(true, 258, 350), (false, 270, 354)] {
-        let mut world = world_with_server(BUSY_MS, 0).await;
-        elect(&mut world, "first");
-        restart_with_all_controllers(&mut world).await;
-        let mut case = Case::start(world, &[long_burst()]).await;
+        let mut case = start_long_burst(world_with_server(BUSY_MS, 0).await).await;
         case.pass_until(2, 50).await;
-        let jobs = list(&case.world, "/apis/batch/v1/jobs").await;
-        let with_status = jobs.iter().filter(|job| job["status"]["startTime"].is_string()).count();
-        let without_status = list(&case.world, "/api/v1/pods").await.len() - with_status;
+        let without_status = jobs_with_a_pod_and_no_status(&case.world).await;
         assert!(without_status > 400, "only {without_status} Jobs have a Pod and no status");
 
-        if !is_killed {
-            case.world.stop().await;
-        }
-        elect(&mut case.world, "second");
-        restart_with_all_controllers(&mut case.world).await;
-        case.pass_until(10, 0).await;
+        fail_over(&mut case, is_killed).await;
         case.assert_within(&[runs("busy/daily", 2500).within(to_node_s, complete_s)]);
         assert!(case.nodes.runs("busy", "daily").iter().all(|run| run.bound.len() == 1));
+    }
+}
+
+/// A burst alone leaves only hundreds of Jobs without a status, so the API server rejects those of the first leader.
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_new_leader_repeats_no_pod_of_thousands_of_jobs_whose_statuses_were_rejected() {
+    for is_killed in [true, false] {
+        let world = world_with_server(BUSY_MS, 0).await;
+        let rejection = Fault::refuse(403, None).on(Verb::Patch).resource("batch", "jobs");
+        world.sandbox.faults().install(rejection.subresource(Subresource::Status));
+        let mut case = start_long_burst(world).await;
+        case.pass_until(4, 0).await;
+        let without_status = jobs_with_a_pod_and_no_status(&case.world).await;
+        assert!(without_status > 2000, "only {without_status} Jobs have a Pod and no status");
+
+        case.world.sandbox.faults().clear();
+        fail_over(&mut case, is_killed).await;
+        let runs = case.nodes.runs("busy", "daily");
+        assert_eq!(runs.len(), 2500);
+        assert!(runs.iter().all(|run| run.created.len() == 1 && run.bound.len() == 1 && run.completed.is_some()));
     }
 }
