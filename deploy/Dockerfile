@@ -1,7 +1,7 @@
 # syntax=docker/dockerfile:1
 # The controllers as a static binary with its licences: no shell, no libraries, no time zone files. From the repository's root:
-#   docker build -f deploy/Dockerfile --platform linux/amd64 -t cronjob-controller:0.11.0 .
-#   docker buildx build -f deploy/Dockerfile --platform linux/amd64,linux/arm64 -t REGISTRY/cronjob-controller:0.11.0 --push .
+#   docker build -f deploy/Dockerfile --platform linux/amd64 -t cronjob-controller:0.12.0 .
+#   docker buildx build -f deploy/Dockerfile --platform linux/amd64,linux/arm64 -t REGISTRY/cronjob-controller:0.12.0 --push .
 # The other architecture is cross-compiled, not emulated.
 FROM --platform=$BUILDPLATFORM rust:1.100-bookworm AS build
 ARG BUILDARCH

@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
     pod-security.kubernetes.io/audit: restricted
     pod-security.kubernetes.io/enforce: restricted
     pod-security.kubernetes.io/warn: restricted
@@ -22,7 +22,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 ---
@@ -34,7 +34,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-leader-election
   namespace: cronjob-controller-system
 rules:
@@ -63,7 +63,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller
 rules:
 - apiGroups:
@@ -97,7 +97,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-diagnosis
 rules:
 - apiGroups:
@@ -117,7 +117,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-metrics-auth
 rules:
 - apiGroups:
@@ -141,7 +141,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-metrics-reader
 rules:
 - nonResourceURLs:
@@ -157,7 +157,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-status-reader
 rules:
 - nonResourceURLs:
@@ -174,7 +174,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-volcano
 rules:
 - apiGroups:
@@ -195,7 +195,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-leader-election
   namespace: cronjob-controller-system
 roleRef:
@@ -215,7 +215,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -234,7 +234,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-diagnosis
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -253,7 +253,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-metrics-auth
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -272,7 +272,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-volcano
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -291,7 +291,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-metrics
   namespace: cronjob-controller-system
 spec:
@@ -314,7 +314,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller
 value: 100000000
 ---
@@ -326,7 +326,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 spec:
@@ -349,7 +349,7 @@ spec:
         app.kubernetes.io/instance: cronjob-controller
         app.kubernetes.io/name: cronjob-controller
         app.kubernetes.io/part-of: cronjob-controller
-        app.kubernetes.io/version: 0.11.0
+        app.kubernetes.io/version: 0.12.0
     spec:
       automountServiceAccountToken: true
       containers:
@@ -358,7 +358,7 @@ spec:
         - --logging-format=json
         - --cronjob-controller=none
         - --observe=all
-        image: cronjob-controller:0.11.0
+        image: cronjob-controller:0.12.0
         imagePullPolicy: IfNotPresent
         livenessProbe:
           failureThreshold: 3
@@ -433,7 +433,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller
   namespace: cronjob-controller-system
 spec:
@@ -452,7 +452,7 @@ metadata:
     app.kubernetes.io/instance: cronjob-controller
     app.kubernetes.io/name: cronjob-controller
     app.kubernetes.io/part-of: cronjob-controller
-    app.kubernetes.io/version: 0.11.0
+    app.kubernetes.io/version: 0.12.0
   name: cronjob-controller-leader-election
 spec:
   distinguisherMethod:

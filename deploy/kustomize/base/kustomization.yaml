@@ -14,4 +14,4 @@ resources:
   - service.yaml
 images:
   - name: cronjob-controller
-    newTag: 0.11.0
+    newTag: 0.12.0

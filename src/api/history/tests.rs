@@ -292,15 +292,15 @@ fn the_cronjobs_that_releases_have_written_are_read_whole() {
 }
 
 #[test]
-fn the_histories_of_releases_0_8_to_0_10_are_read_whole() {
+fn the_histories_of_releases_0_8_to_0_11_are_read_whole() {
     #[derive(serde::Deserialize)]
     struct Line {
         history: Box<serde_json::value::RawValue>,
     }
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/histories");
     let read = |release| std::fs::read_to_string(format!("{folder}/{release}-histories.jsonl")).unwrap();
-    let lines = ["0.8.0", "0.9.0", "0.9.1", "0.9.2", "0.9.3", "0.9.4", "0.10.0"].map(read).concat();
-    assert_eq!(lines.lines().count(), 5 + 5 + 5 + 6 + 5 + 9 + 12);
+    let lines = ["0.8.0", "0.9.0", "0.9.1", "0.9.2", "0.9.3", "0.9.4", "0.10.0", "0.11.0"].map(read).concat();
+    assert_eq!(lines.lines().count(), 5 + 5 + 5 + 6 + 5 + 9 + 12 + 11);
     for line in lines.lines() {
         let Line { history } = serde_json::from_str(line).unwrap();
         assert_eq!(decode_whole(history.get()).reports.unaddressed, Unaddressed::NONE);

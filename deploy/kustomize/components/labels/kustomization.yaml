@@ -7,5 +7,5 @@ labels:
       app.kubernetes.io/instance: cronjob-controller
       app.kubernetes.io/component: controller
       app.kubernetes.io/part-of: cronjob-controller
-      app.kubernetes.io/version: 0.11.0
+      app.kubernetes.io/version: 0.12.0
     includeTemplates: true
