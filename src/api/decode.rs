@@ -4,7 +4,7 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::time::{parse_rfc3339, rfc3339};
-use crate::model::{ClusterText, ObjectKey, WallTime};
+use crate::model::{ClusterText, ObjectKey, WallTime, masked};
 
 /// The error for an object that could not be decoded.
 #[derive(Debug, thiserror::Error)]
@@ -24,7 +24,7 @@ pub struct DecodeError {
 impl DecodeError {
     /// Returns the error and its source as one line, for Kubernetes Events, which cannot show a chain of errors.
     pub fn told(&self) -> String {
-        format!("{self}: {}", self.source)
+        format!("{self}: {}", masked(&self.source))
     }
 }
 

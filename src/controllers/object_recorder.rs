@@ -5,7 +5,12 @@ use std::sync::Arc;
 use super::{Deps, Observer};
 use crate::clock::Clock;
 use crate::cluster::EventRecorder;
+use crate::mask::Mask;
 use crate::model::{EventContent, EventType, ObjectKey, ObjectReference, Uid};
+
+/// The events that quote a user's value. Its parser has applied only the built-in rules of masking, and not the patterns.
+const QUOTING_REASONS: [&str; 5] =
+    ["InvalidAnnotation", "IgnoredAnnotation", "AmbiguousAnnotation", "UnparseableSchedule", "UnreadableObject"];
 
 /// Emits the events of one controller about objects of one kind. It is cheap to clone.
 #[derive(Clone)]
@@ -19,6 +24,7 @@ pub(super) struct ObjectRecorder {
     recorder: EventRecorder,
     clock: Clock,
     observer: Option<Arc<dyn Observer>>,
+    mask: Mask,
 }
 
 impl ObjectRecorder {
@@ -29,11 +35,16 @@ impl ObjectRecorder {
         deps: &Deps,
     ) -> Self {
         let (recorder, clock, observer) = (deps.recorder.clone(), deps.clock.clone(), deps.observer.clone());
-        Self { controller, component, api_version, kind, recorder, clock, observer }
+        Self { controller, component, api_version, kind, recorder, clock, observer, mask: deps.api.mask().clone() }
     }
 
     /// Emits `event` on the object that has this key, uid and `resourceVersion`.
-    pub(super) fn record(&self, key: &ObjectKey, uid: Uid, resource_version: Box<str>, event: EventContent) {
+    pub(super) fn record(&self, key: &ObjectKey, uid: Uid, resource_version: Box<str>, mut event: EventContent) {
+        if QUOTING_REASONS.contains(&event.reason)
+            && let Some(masked) = self.mask.update(&event.message)
+        {
+            event.message = masked;
+        }
         let EventContent { reason, message, .. } = &event;
         tracing::debug!(controller = self.controller, object = %key, reason, message, "event");
         if let Some(observer) = &self.observer {

@@ -3,9 +3,10 @@
 
 use chrono::Month;
 
-use super::finding::{Check, annotation_field};
+use super::finding::{Check, annotation_field, quoted};
 use super::suggest::nearest;
 use super::{LintFinding, LintRule, Severity};
+use crate::model::masked;
 use crate::plan::{CronJobObject, Expressions, PREFIX, schedule_fix};
 use crate::schedule::{STAR, Schedule, Zone};
 
@@ -33,7 +34,7 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
     }
     let mut schedule = &*cronjob.spec.schedule;
     if let Some((zone, rest)) = split_zone(schedule) {
-        let fix = format!("write `schedule: {rest:?}` and `timeZone: {zone}`");
+        let fix = format!("write `schedule: {}` and `timeZone: {zone}`", quoted(rest));
         let finding = LintFinding::new(
             LintRule::TimeZoneInSchedule,
             "the API server rejects TZ= and CRON_TZ= in new CronJobs",
@@ -56,7 +57,12 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
                 "write minute (0-59), hour (0-23), day of month (1-31), month (1-12) and day of week (0-6)".to_owned()
             }
         };
-        check.report(LintRule::InvalidSchedule, SCHEDULE, format!("{schedule:?} is not valid: {error}"), fix);
+        check.report(
+            LintRule::InvalidSchedule,
+            SCHEDULE,
+            format!("{} is not valid: {}", quoted(schedule), masked(error)),
+            fix,
+        );
     }
     let effective = cronjob.policy().schedules.as_ref().map(Expressions::text).or(parsed.ok().map(|_| schedule));
     for expression in effective.into_iter().flat_map(|text| text.split("; ")).filter_map(Expression::parse) {
@@ -85,7 +91,7 @@ fn check_zone(check: &mut Check<'_>, field: &str, name: &str) {
         Some(zone) => format!("did you mean {zone}?"),
         None => "write an IANA name such as Europe/Berlin or Etc/UTC".to_owned(),
     };
-    check.report(LintRule::InvalidTimeZone, field, format!("{name:?} is not a time zone"), fix);
+    check.report(LintRule::InvalidTimeZone, field, format!("{} is not a time zone", quoted(name)), fix);
 }
 
 /// For each cron field: its unit, the period after which it restarts, and its number of values.

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{LintRule, Severity};
 use crate::manifest::{ManifestObject, ManifestSource, has_placeholder};
-use crate::model::shortened;
+use crate::model::{self, shortened};
 use crate::plan::{NEEDS_ADOPTION, PolicyProblem, ProblemKind};
 use crate::schema::path;
 
@@ -19,6 +19,7 @@ pub(super) const IGNORE_ANNOTATION: &str = "cronjob-controller.dev/lint-ignore";
 pub(super) const RENDER_FIRST: &str = "render the manifest and pipe it into `lint -`";
 /// Messages and fixes are truncated to this length, because they quote values, which may be huge.
 const MAX_TEXT_LENGTH: usize = 600;
+const MAX_VALUE_LENGTH: usize = 200;
 /// Each finding has a copy of its object's name, which is truncated to this length. No valid name is longer.
 const MAX_NAME_LENGTH: usize = 253;
 /// How many unknown ids of one `lint-ignore` are reported. Each finding reads the whole annotation.
@@ -186,12 +187,17 @@ impl<'a> Check<'a> {
         );
         let finding = match self.get(field).as_str() {
             Some(text) if !is_about_key && !self.object.is_exported() && has_placeholder(text) => {
-                LintFinding::new(LintRule::NotChecked, format!("{text:?} has a placeholder"), RENDER_FIRST)
+                LintFinding::new(LintRule::NotChecked, format!("{} has a placeholder", quoted(text)), RENDER_FIRST)
             }
             _ => finding,
         };
         self.findings.push(finding.on(self.object, field));
     }
+}
+
+/// Quotes a value of the object for a message, with its secrets masked.
+pub(super) fn quoted(value: &str) -> String {
+    model::quoted(value, MAX_VALUE_LENGTH)
 }
 
 /// The field path of the annotation `key`.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::finding::{Check, IGNORE_ANNOTATION, annotation_field};
+use super::finding::{Check, IGNORE_ANNOTATION, annotation_field, quoted};
 use super::pod::containers;
 use super::structure::pod_templates;
 use super::{LintFinding, LintRule, Severity};
@@ -60,7 +60,7 @@ pub(super) fn check_labels(check: &mut Check<'_>) {
             let invalid = || {
                 LintFinding::new(
                     LintRule::IgnoredLabel,
-                    format!("{value:?} has no effect"),
+                    format!("{} has no effect", quoted(value)),
                     "write \"true\" or \"false\"",
                 )
             };

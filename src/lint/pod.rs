@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::finding::{Check, RENDER_FIRST};
+use super::finding::{Check, RENDER_FIRST, quoted};
 use super::structure::{check_choice, pod_templates};
 use super::{LintFinding, LintRule, Severity, resources, suggest};
 use crate::manifest::{ManifestObject, has_placeholder};
@@ -66,14 +66,14 @@ pub(super) fn check_mounts(check: &mut Check<'_>, flavor: Flavor, patches: &[&Ma
             {
                 let Some(name) = pod.check.text(&field).filter(|name| !known.contains(name)) else { continue };
                 if is_unrendered || patched.contains(name) {
-                    let message = format!("the volume {name:?} is left to a patch or a placeholder");
+                    let message = format!("the volume {} is left to a patch or a placeholder", quoted(name));
                     pod.check.report(LintRule::NotChecked, &field, message, RENDER_FIRST);
                     continue;
                 }
                 let nearest = suggest::nearest(name, known.iter().copied().take(100));
                 let fix =
                     nearest.map_or_else(|| format!("add it to {volumes}"), |volume| format!("did you mean {volume}?"));
-                pod.reject(LintRule::InvalidVolume, &field, &format!("there is no volume {name:?}"), &fix);
+                pod.reject(LintRule::InvalidVolume, &field, &format!("there is no volume {}", quoted(name)), &fix);
             }
         }
     }
@@ -122,14 +122,14 @@ impl<'c, 'a> PodCheck<'c, 'a> {
         for field in items.iter().map(|item| format!("{item}.name")) {
             if let Some(name) = self.check.text(&field).filter(|name| !names::dns_label(name).is_empty()) {
                 let fix = "use up to 63 lowercase letters and digits, with `-` between them";
-                self.reject(LintRule::InvalidName, &field, &format!("{name:?} is not a DNS label"), fix);
+                self.reject(LintRule::InvalidName, &field, &format!("{} is not a DNS label", quoted(name)), fix);
             }
         }
         for (field, name) in self.repeated(items, "name") {
             self.reject(
                 LintRule::DuplicateName,
                 &field,
-                &format!("the name {name:?} is used twice"),
+                &format!("the name {} is used twice", quoted(name)),
                 "rename one of them",
             );
         }
@@ -140,7 +140,7 @@ impl<'c, 'a> PodCheck<'c, 'a> {
             (format!("{}.serviceAccountName", self.spec), format!("{}.activeDeadlineSeconds", self.spec));
         if let Some(name) = self.check.text(&account).filter(|name| !names::dns_subdomain(name).is_empty()) {
             let fix = "use lowercase letters and digits, with `-` or `.` between them";
-            self.reject(LintRule::InvalidName, &account, &format!("{name:?} is not a DNS name"), fix);
+            self.reject(LintRule::InvalidName, &account, &format!("{} is not a DNS name", quoted(name)), fix);
         }
         if self.check.get(&deadline).as_i64().is_some_and(|seconds| seconds < 1) {
             self.reject(LintRule::InvalidValue, &deadline, "it must be at least 1", "remove it for no limit");
@@ -175,11 +175,11 @@ impl<'c, 'a> PodCheck<'c, 'a> {
         check_choice(self.check, &format!("{container}.imagePullPolicy"), &["Always", "IfNotPresent", "Never"]);
         let image = format!("{container}.image");
         if let Some(text) = self.check.text(&image).filter(|text| text.trim() != *text) {
-            let message = format!("{text:?} has surrounding white space; {REJECTS_PODS}");
+            let message = format!("{} has surrounding white space; {REJECTS_PODS}", quoted(text));
             self.check.report(LintRule::InvalidValue, &image, message, "remove it; a block scalar needs `|-` or `>-`");
         }
         if let Some(text) = self.check.text(&image).filter(|text| is_malformed_image(text)) {
-            let message = format!("{text:?} is not an image reference; {NEVER_STARTS}");
+            let message = format!("{} is not an image reference; {NEVER_STARTS}", quoted(text));
             self.check.report(
                 LintRule::InvalidValue,
                 &image,
@@ -189,7 +189,7 @@ impl<'c, 'a> PodCheck<'c, 'a> {
         }
         let program = format!("{container}.command[0]");
         if let Some(text) = self.check.text(&program).filter(|text| text.trim().contains(' ') && !text.contains('\\')) {
-            let message = format!("{text:?} is taken for the name of one program, since no shell splits it");
+            let message = format!("{} is taken for the name of one program, since no shell splits it", quoted(text));
             let finding = LintFinding::new(
                 LintRule::InvalidValue,
                 message,
@@ -200,13 +200,13 @@ impl<'c, 'a> PodCheck<'c, 'a> {
         self.check_variables(&self.check.items(&format!("{container}.env")));
         let mounts = self.check.items(&format!("{container}.volumeMounts"));
         for (field, path) in self.repeated(&mounts, "mountPath") {
-            let problem = format!("{path:?} is mounted twice");
+            let problem = format!("{} is mounted twice", quoted(path));
             self.reject(LintRule::InvalidVolume, &field, &problem, "use another path, or one projected volume");
         }
         for field in mounts.iter().map(|mount| format!("{mount}.subPath")) {
             let leaves_volume = |path: &&str| path.starts_with('/') || path.split('/').any(|part| part == "..");
             if let Some(path) = self.check.text(&field).filter(leaves_volume) {
-                let problem = format!("{path:?} is not a path within the volume");
+                let problem = format!("{} is not a path within the volume", quoted(path));
                 self.reject(LintRule::InvalidVolume, &field, &problem, "write a relative path without `..`");
             }
         }
@@ -219,7 +219,8 @@ impl<'c, 'a> PodCheck<'c, 'a> {
             if value.is_some_and(|value| value.contains(&format!("$({name})"))) {
                 continue;
             }
-            let message = format!("the variable {name:?} is set twice; the API server accepts this, and the last wins");
+            let message =
+                format!("the variable {} is set twice; the API server accepts this, and the last wins", quoted(name));
             let finding = LintFinding::new(LintRule::DuplicateName, message, "remove one of them");
             self.check.add(&field, LintFinding { severity: Severity::Warning, ..finding });
         }
@@ -229,7 +230,7 @@ impl<'c, 'a> PodCheck<'c, 'a> {
                 self.reject(
                     LintRule::InvalidName,
                     &name,
-                    &format!("{text:?} contains `=`"),
+                    &format!("{} contains `=`", quoted(text)),
                     "put the value under `value`",
                 );
             }
@@ -299,7 +300,7 @@ fn check_labels(check: &mut Check<'_>, labels: &str, rejection: &str) {
         if let Value::String(text) = value
             && !names::label_value(text).is_empty()
         {
-            let message = format!("{text:?} is not a label value; {rejection}");
+            let message = format!("{} is not a label value; {rejection}", quoted(text));
             check.report(LintRule::InvalidLabel, &field, message, format!("use {LABEL_SYNTAX}"));
         }
     }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::finding::quoted;
 use super::pod::PodCheck;
 use super::{LintRule, suggest};
 use crate::manifest::has_placeholder;
@@ -41,7 +42,7 @@ fn check_resources(pod: &mut PodCheck<'_, '_>, resources: &str) {
                 pod.reject(
                     LintRule::InvalidResources,
                     &field,
-                    &format!("{name:?} is not a resource"),
+                    &format!("{} is not a resource", quoted(name)),
                     &format!("write {fix}"),
                 );
             }
@@ -85,8 +86,9 @@ fn check_amount(pod: &mut PodCheck<'_, '_>, field: &str, resource: &str) {
     let (number, unit) =
         text.trim().split_at(text.trim().find(|c| !matches!(c, '0'..='9' | '.')).unwrap_or(text.trim().len()));
     let is_size = matches!(resource, "memory" | "ephemeral-storage");
-    let mut reject =
-        |problem: &str, fix: &str| pod.reject(LintRule::InvalidResources, field, &format!("{text:?} {problem}"), fix);
+    let mut reject = |problem: &str, fix: &str| {
+        pod.reject(LintRule::InvalidResources, field, &format!("{} {problem}", quoted(&text)), fix)
+    };
     let (effect, fix) = match quantity::milli(&text) {
         None => {
             let prefix = unit.trim().chars().next().map(|c| c.to_ascii_uppercase()).filter(|c| "KMGT".contains(*c));
@@ -106,6 +108,7 @@ fn check_amount(pod: &mut PodCheck<'_, '_>, field: &str, resource: &str) {
         Some(milli) if resource == "cpu" && milli / 1000 >= TOO_MANY_CPUS => ("whole CPUs", format!("write {number}m")),
         Some(_) => return,
     };
-    let message = format!("{text:?} counts {effect}; the API server accepts this, but the Pods are unlikely to run");
+    let message =
+        format!("{} counts {effect}; the API server accepts this, but the Pods are unlikely to run", quoted(&text));
     pod.check.report(LintRule::UnlikelyQuantity, field, message, fix);
 }

@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 use super::ManifestObject;
 use crate::api::{decode_calendar, decode_cronjob_object, wire};
 use crate::model::Flavor;
+use crate::model::masked;
 use crate::plan::{CALENDAR_LABEL, Calendar, CronJobObject, Mistake};
 use crate::schema::{Inspection, typed, versions, volcano};
 
@@ -95,13 +96,13 @@ impl ManifestObject {
         let cronjob = decode_cronjob_object(&self.with_namespace()).map_err(|error| {
             // The position refers to the JSON made above, not to the file.
             let position = format!(" at line {} column {}", error.source.line(), error.source.column());
-            format!("field {}: {}", error.field, error.source.to_string().trim_end_matches(&position))
+            format!("field {}: {}", error.field, masked(error.source.to_string().trim_end_matches(&position)))
         })?;
         let mut found = Inspection::default();
         inspect_cronjob(flavor, &mut self.applied(), &mut found);
         let mut rejections: Vec<String> =
             found.unknown.iter().map(|field| format!("unknown field {field:?}")).collect();
-        rejections.extend(found.invalid.iter().map(|(field, error)| format!("field {field}: {error}")));
+        rejections.extend(found.invalid.iter().map(|(field, error)| format!("field {field}: {}", masked(error))));
         if self.name().is_none() {
             rejections.push("metadata.name is missing".to_owned());
         }

@@ -3,6 +3,8 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
+
+use crate::model::quoted;
 use serde_saphyr::granit_parser::{ScalarStyle, Tag};
 
 /// The JSON value of a scalar.
@@ -21,7 +23,7 @@ pub(super) fn resolve(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Resu
         }
         _ => Some(text.into()),
     };
-    value.ok_or_else(|| format!("{text:?} is not a {}", tag.original()))
+    value.ok_or_else(|| format!("{} is not a {}", quoted(text, 80), tag.original()))
 }
 
 /// The value of an unquoted scalar, whose type follows from its text.

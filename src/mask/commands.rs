@@ -30,10 +30,10 @@ static CANDIDATES: [Pattern; 3] = [
                                  | cmd | cmdline | running | executing | ran | exec ) : ) ) \x20+ \[?
            ( (?: \w+= | [a-z./] [\w./@-]* \x20 ) [^\n]* )"#,
     ),
-    // A program with an option, at the start of a line or after a verb.
+    // A program with an option, at the start of a line, after a verb, or after the schedule in a line of a crontab.
     Pattern::new(
         r"(?: (?i: \b (?:running|executing|calling|launching|starting|run|exec|command) :? \x20+ ) | ^\x20*
-        | [\]:]\x20[+$]\x20 )
+        | [\]:]\x20[+$]\x20 | [\d*]\x20\*\x20[\w*,-]+\x20+ )
           ( (?:[A-Z_]+=\S*\x20)* [a-z./][\w./-]* (?:\x20[\w./@-]+){0,3} \x20 --?[a-zA-Z] [^\n]* )",
     ),
     // The same in quotes or brackets.

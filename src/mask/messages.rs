@@ -24,8 +24,9 @@ static POLICY_LIST: Pattern = Pattern::new(r"the\x20following\x20policies :? \s+
 static POLICY_NAME: Pattern = Pattern::new(r"^ (?:\x20\x20)? ([\w./-]+ (?: :\x20 [\w.-]+ )?) : (?:\x20|$)");
 /// The digest of an image, which looks like a password or a token.
 static DIGEST: Pattern = Pattern::new(r"(?: @ | \b ) sha(?:256|384|512) : [\da-f]{64,128} \b");
-/// The password in a quoted name such as `"user:password@host/path"`. It may have any character, also a slash.
-static PASSWORD_IN_NAME: Pattern = Pattern::new(r#"["'] (?: \w+:// )? [^\s"':/]* : ([^\s"']+) @ [\w.:-]+ /"#);
+/// The password in a name such as `user:password@host/path`, which is quoted or begins the text. It may have any character, also a slash.
+static PASSWORD_IN_NAME: Pattern =
+    Pattern::new(r#"(?: ["'] | \A ) \x20* (?: \w+:// )? [^\s"':/]* : ([^\s"']+) @ [\w.:-]+ /"#);
 /// A URL, or a user with a password.
 static MAY_HAVE_CREDENTIALS: Pattern = Pattern::new(r":// | : .* @");
 

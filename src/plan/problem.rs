@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::model::{ObjectKey, shortened};
+use crate::model::{self, ObjectKey};
 
 /// What is wrong with a value, and how to correct it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -126,7 +126,7 @@ impl fmt::Display for PolicyProblem {
     }
 }
 
-/// Quotes a user's value for a message, and shortens it if it is long.
+/// Quotes a user's value for an event or a notification, which need room for the fix too.
 pub(super) fn quoted(text: &str) -> String {
-    format!("{:?}", shortened(text.to_owned(), 80))
+    model::quoted(text, 80)
 }

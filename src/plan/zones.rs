@@ -4,16 +4,16 @@
 
 use std::borrow::Cow;
 
-use super::{CronJobObject, NEEDS_ADOPTION, PREFIX, Times, stable_hash};
-use crate::model::CronJobSpec;
+use super::{CronJobObject, NEEDS_ADOPTION, PREFIX, Times, quoted, stable_hash};
+use crate::model::{CronJobSpec, masked};
 use crate::schedule::{Hint, ParseError, Schedule, Zone, ZoneError};
 
 /// Why a CronJob has no scheduled times. Each `source` displays the same message as the upstream controllers.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum InvalidSchedule {
-    #[error("schedule {text:?} is not valid")]
+    #[error("schedule {} is not valid", quoted(text))]
     Schedule { text: Box<str>, source: ParseError },
-    #[error("time zone {name:?} is not valid")]
+    #[error("time zone {} is not valid", quoted(name))]
     Zone { name: Box<str>, source: ZoneError },
 }
 
@@ -21,8 +21,16 @@ impl InvalidSchedule {
     /// A message that names the field of the spec and says what is wrong with it.
     pub(crate) fn in_field(&self) -> String {
         match self {
-            Self::Schedule { source, .. } => format!("spec.schedule: {source}"),
-            Self::Zone { source, .. } => format!("spec.timeZone: {source}"),
+            Self::Schedule { .. } => format!("spec.schedule: {}", self.cause()),
+            Self::Zone { .. } => format!("spec.timeZone: {}", self.cause()),
+        }
+    }
+
+    /// The upstream controllers' message, masked.
+    pub(crate) fn cause(&self) -> String {
+        match self {
+            Self::Schedule { source, .. } => masked(source),
+            Self::Zone { source, .. } => masked(source),
         }
     }
 }

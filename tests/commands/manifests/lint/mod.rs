@@ -8,6 +8,7 @@ mod files;
 mod limits;
 mod pods;
 mod rules;
+mod secrets;
 
 use serde_json::Value;
 
