@@ -3,6 +3,7 @@
 
 use serde::{Serialize, Serializer};
 
+use super::finding::quoted;
 use crate::plan::Mistake;
 
 /// How serious a finding is, from least to most.
@@ -113,12 +114,12 @@ impl LintRule {
         match Self::ignorable(id) {
             Some(rule) => Ok(rule),
             None if id == Self::Unreadable.id() => {
-                Err(Mistake::new(format!("rule {id:?} cannot be ignored"), "remove it"))
+                Err(Mistake::new(format!("rule {} cannot be ignored", quoted(id)), "remove it"))
             }
             None => {
                 let nearest = super::suggest::nearest(id, Self::ALL.iter().map(|rule| rule.id()));
                 let fix = nearest.map_or("use an id from `lint --help`".into(), |id| format!("did you mean {id}?"));
-                Err(Mistake::new(format!("unknown rule {id:?}"), fix))
+                Err(Mistake::new(format!("unknown rule {}", quoted(id)), fix))
             }
         }
     }

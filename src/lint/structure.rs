@@ -3,13 +3,14 @@
 
 use serde_json::Value;
 
-use super::finding::{Check, RENDER_FIRST};
+use super::finding::{Check, RENDER_FIRST, quoted};
 use super::suggest::{AllowedFields, value_fix};
 use super::{LintFinding, LintRule, Severity};
 use crate::api::{decode_cronjob_object, wire};
 use crate::manifest::{ManifestObject, inspect_cronjob};
-use crate::model::Flavor;
+use crate::model::{Flavor, masked};
 use crate::plan::CronJobObject;
+use crate::schema::versions::NEWEST_VERSION;
 use crate::schema::{Inspection, names, path};
 
 /// A field of Jobs that our Job controller does not implement.
@@ -65,7 +66,7 @@ pub(super) fn check_fields(check: &mut Check<'_>, flavor: Flavor, is_patch: bool
         report_scheduling(check, &value);
     }
     for (field, error) in &found.invalid {
-        check.report(LintRule::InvalidValue, field, error, value_fix(field, check.get(field), error));
+        check.report(LintRule::InvalidValue, field, masked(error), value_fix(field, check.get(field), error));
     }
     // Jitter and calendars depend on the namespace.
     if let Some(Value::Object(metadata)) = value.get_mut("metadata") {
@@ -111,7 +112,10 @@ fn report_unknown(check: &mut Check<'_>, flavor: Flavor, value: &mut Value, unkn
             let message = "unknown field, unless the object was exported from a newer cluster";
             LintFinding { severity: Severity::Warning, ..LintFinding::new(LintRule::UnknownField, message, fix) }
         } else {
-            LintFinding::new(LintRule::UnknownField, "unknown field; the API server rejects or drops it", fix)
+            let message = format!(
+                "unknown field; API servers up to Kubernetes {NEWEST_VERSION} reject or drop it, and this version of lint knows no newer ones"
+            );
+            LintFinding::new(LintRule::UnknownField, message, fix)
         };
         check.add(field, finding);
     }
@@ -137,7 +141,7 @@ fn check_ranges(check: &mut Check<'_>, cronjob: &Value) {
 pub(super) fn check_choice(check: &mut Check<'_>, field: &str, allowed: &[&str]) {
     if let Some(text) = check.text(field).filter(|text| !allowed.contains(text)) {
         let fix = format!("write one of {}", allowed.join(", "));
-        check.report(LintRule::InvalidValue, field, format!("the API server rejects the value {text:?}"), fix);
+        check.report(LintRule::InvalidValue, field, format!("the API server rejects the value {}", quoted(text)), fix);
     }
 }
 
@@ -161,7 +165,7 @@ pub(super) fn check_name(check: &mut Check<'_>) {
     let Some(name) = check.get(FIELD).as_str().filter(|name| !name.is_empty()) else { return };
     if !names::dns_subdomain(name).is_empty() {
         let fix = "use lowercase letters and digits, with `-` or `.` between them";
-        check.report(LintRule::InvalidName, FIELD, format!("{name:?} is not a DNS name"), fix);
+        check.report(LintRule::InvalidName, FIELD, format!("{} is not a DNS name", quoted(name)), fix);
     } else if name.len() > MAX_NAME_LENGTH {
         let message = format!("the name has {} characters, too many for the names of its Jobs", name.len());
         check.report(LintRule::InvalidName, FIELD, message, format!("shorten it to {MAX_NAME_LENGTH} characters"));

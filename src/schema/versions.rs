@@ -8,8 +8,11 @@ use serde_json::Value;
 
 use super::{Inspection, typed};
 
+/// The newest version of Kubernetes whose fields are known.
+pub(crate) const NEWEST_VERSION: &str = "1.38";
+
 /// The end of the path of each field, without list indexes.
-const IN_OTHER_VERSIONS: [&str; 16] = [
+const IN_OTHER_VERSIONS: [&str; 21] = [
     // Up to 1.30.
     ".resourceClaims.source",
     // Only in 1.35.
@@ -29,6 +32,12 @@ const IN_OTHER_VERSIONS: [&str; 16] = [
     ".clusterTrustBundle.user",
     ".podCertificate.user",
     ".serviceAccountToken.user",
+    // Since 1.38.
+    ".podFailurePolicy.rules.name",
+    ".template.spec.podNetwork",
+    ".template.spec.hostCgroupNamespace",
+    ".securityContext.cgroupOptions",
+    ".seccompProfile.oci",
 ];
 
 /// Like [`typed::inspect`], but a field is unknown only if no supported version has it.

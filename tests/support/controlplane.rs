@@ -145,6 +145,11 @@ impl ControlPlane {
 
     /// Starts the real kube-controller-manager with `controllers` (the value of its flag) and further `flags`.
     pub(crate) fn start_controller_manager(&mut self, controllers: &str, flags: &[&str]) {
+        self.spawn("kube-controller-manager", self.controller_manager(controllers).args(flags));
+    }
+
+    /// kube-controller-manager with `controllers`, not yet started.
+    pub(crate) fn controller_manager(&self, controllers: &str) -> Command {
         let program = find("kube-controller-manager");
         // Each controller as its own service account, as in a cluster: with its rights and under the server's fairness.
         let kubeconfig = self.kubeconfig("kcm", "system:kube-controller-manager", None);
@@ -160,7 +165,7 @@ impl ControlPlane {
             format!("--service-account-private-key-file={}", self.path("sa.key").display()),
             format!("--root-ca-file={}", self.path("ca.crt").display()),
         ]);
-        self.spawn("kube-controller-manager", command.args(flags));
+        command
     }
 
     /// Writes a kubeconfig of `user`, who proves himself by certificate. The user of `admin` is in system:masters.

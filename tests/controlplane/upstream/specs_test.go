@@ -26,7 +26,7 @@ var leftOut = map[string]string{
 	"should propagate an elastic gang minCount change":                needsWorkloadWithJob,
 }
 
-const needsWorkloadWithJob = "the alpha feature gate WorkloadWithJob is off, and this controller does not implement it"
+const needsWorkloadWithJob = "the feature gate WorkloadWithJob is off by default, and this controller does not implement it"
 
 var expected = flag.Int("specs", 0, "how many specs must run and pass")
 

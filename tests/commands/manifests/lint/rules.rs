@@ -198,6 +198,20 @@ fn calendars_are_checked_and_applied() {
 }
 
 #[test]
+fn the_fields_of_kubernetes_1_38_and_a_namespaced_queue_of_volcano_are_accepted() {
+    let rule = "{name: Fatal, action: FailJob, onExitCodes: {operator: In, values: [3]}}";
+    expect(&[
+        (with("template", &format!("podFailurePolicy: {{rules: [{rule}]}}")), "", ""),
+        (with("containers", "podNetwork: None"), "", ""),
+        (with("containers", "hostCgroupNamespace: true"), "", ""),
+        (with("containers", "securityContext: {seccompProfile: {type: OCI, oci: {ref: a}}}"), "", ""),
+        (with("image", "securityContext: {cgroupOptions: {mountMode: Writable}}"), "", ""),
+        (VOLCANO.replace("      tasks:", "      queue: namespace/training\n      tasks:"), "", ""),
+        (with("image", "colour: red"), "unknown-field", "up to Kubernetes 1.38"),
+    ]);
+}
+
+#[test]
 fn a_job_field_of_a_newer_kubernetes_is_no_error_and_may_stay() {
     let report = super::report("a", &[("a", &with("template", "scheduling: {}"))]);
     let [finding] = &super::columns(&report, &["/id", "/severity", "/fix"])[..] else { panic!("{report}") };

@@ -11,6 +11,7 @@ mod rights;
 mod table;
 
 use std::collections::BTreeSet;
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,7 +26,8 @@ use crate::e2e::objects::cronjob;
 use crate::e2e::plane::Plane;
 use crate::e2e::stage::Stage;
 use crate::e2e::suite::{self, named};
-use crate::support::process::port_in;
+use crate::support::binaries::find;
+use crate::support::process::{port_in, text};
 use crate::support::request::request;
 use crate::support::web;
 use rights::{Right, Roles};
@@ -38,7 +40,13 @@ const LANES: usize = 3;
 const PATIENCE: Duration = Duration::from_secs(45);
 const IMPATIENCE: Duration = Duration::from_secs(6);
 
-const FLAGS: &[&str] = &["--feature-gates=WatchList=false"];
+/// The flags that turn streaming lists off. Kubernetes 1.38 has locked the gate, so it has to emulate 1.37 for that.
+fn server_flags() -> &'static [&'static str] {
+    const GATE: &str = "--feature-gates=WatchList=false";
+    let version = text(&Command::new(find("kube-apiserver")).arg("--version").output().unwrap().stdout);
+    let minor: u32 = version.split('.').nth(1).unwrap().parse().unwrap();
+    if minor < 38 { &[GATE] } else { &[GATE, "--emulated-version=1.37"] }
+}
 
 #[test]
 fn every_permission_has_its_scenario() {
@@ -56,7 +64,7 @@ fn every_permission_has_its_scenario() {
 async fn without_any_one_permission_a_scenario_fails() {
     let lanes = (0..LANES).map(async |lane| {
         let needs: Vec<&Need> = NEEDED_BY.iter().skip(lane).step_by(LANES).collect();
-        let plane = Plane::start(FLAGS).await;
+        let plane = Plane::start(server_flags()).await;
         let lane = Lane { plane: Arc::new(plane), roles: Roles::of_the_manifest(), round: 0.into() };
         lane.run(&needs).await
     });
