@@ -17,6 +17,10 @@ use crate::model::{
 
 const KIND: &str = "Job";
 
+/// With these, the built-in Job controller puts the Pods into a PodGroup of an existing Workload. While that is missing,
+/// it creates no Pod and sets the condition `SchedulingBlocked`.
+const WORKLOAD_ANNOTATIONS: [&str; 2] = ["scheduling.k8s.io/workload-name", "scheduling.k8s.io/group-template-name"];
+
 /// The API server's default for `spec.backoffLimit`.
 const DEFAULT_BACKOFF_LIMIT: i32 = 6;
 
@@ -70,23 +74,29 @@ impl JobController {
     /// does not implement and would ignore. The second is a CronJob in the namespace that our controller runs in:
     /// deleting that namespace stops the controller, so the Pods there would keep their tracking finalizer forever.
     pub(crate) fn default_for(template: &JobTemplate, is_own_namespace: bool) -> Self {
-        let job = template.spec_json.as_ref().map(|spec| format!(r#"{{"spec":{spec}}}"#));
-        let is_supported = job.is_none_or(|job| BatchJobSpec::unsupported_fields(job.as_bytes()).is_empty());
+        let [annotations, spec] =
+            [&template.annotations_json, &template.spec_json].map(|json| json.as_deref().unwrap_or("{}"));
+        let job = format!(r#"{{"metadata":{{"annotations":{annotations}}},"spec":{spec}}}"#);
+        let is_supported = BatchJobSpec::unsupported_fields(job.as_bytes()).is_empty();
         if is_supported && !is_own_namespace { Self::Configured } else { Self::BuiltIn }
     }
 }
 
 impl BatchJobSpec {
-    /// Returns the paths of the fields in a Job's `spec` that [`decode_batch_job`] ignores. Fields inside the Pod
-    /// template never count, because the template is copied to the Pods whole.
+    /// Returns the paths of the fields in a Job's `spec` that [`decode_batch_job`] ignores, and of its
+    /// [`WORKLOAD_ANNOTATIONS`]. Fields inside the Pod template never count, because it is copied to the Pods whole.
     pub(crate) fn unsupported_fields(job: &[u8]) -> Vec<String> {
         let mut paths = Vec::new();
         // serde_ignored writes `?` for the content of an `Option`.
         let ignored = |path: serde_ignored::Path<'_>| paths.push(path.to_string().replace(".?", ""));
-        let _job: Result<WholeJob<'_>, _> =
+        let decoded: Result<WholeJob<'_>, _> =
             serde_ignored::deserialize(&mut serde_json::Deserializer::from_slice(job), ignored);
         // Only the API server acts on `manualSelector`.
         paths.retain(|path| path.starts_with("spec.") && path != "spec.manualSelector");
+        if let Ok(job) = decoded {
+            let annotations = WORKLOAD_ANNOTATIONS.into_iter().filter(|key| job.metadata.annotation(key).is_some());
+            paths.extend(annotations.map(|key| format!("metadata.annotations.{key}")));
+        }
         paths
     }
 }

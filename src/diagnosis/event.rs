@@ -6,7 +6,7 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{PodAttempt, text};
-use crate::model::{CauseDetail, Diagnosis, FailureKind, StoredEvent, WallTime, webhook_denial};
+use crate::model::{CauseDetail, Diagnosis, FailureKind, StoredEvent, WallTime, webhook_denial, without_rule_name};
 
 /// The scheduler finds no node for the Pod.
 pub(super) const SCHEDULING_REASONS: [&str; 1] = ["FailedScheduling"];
@@ -59,7 +59,7 @@ impl StoredEvent {
 
     /// Whether it only reports that its Job has failed, or what the Job's controller does about that.
     pub(super) fn repeats_job_state(&self) -> bool {
-        &*self.object_kind == "Job" && JOB_STATE_REASONS.contains(&&*self.reason)
+        &*self.object_kind == "Job" && JOB_STATE_REASONS.contains(&without_rule_name(&self.reason))
     }
 
     /// The Warning as a sentence without its full stop. The message of a probe or a hook is left out, because it can

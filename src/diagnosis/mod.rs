@@ -31,7 +31,9 @@ pub(crate) use self::log::{FailedContainer, Instance, LogEnd};
 pub(crate) use self::retry::Retry;
 pub(crate) use self::sidecar::{DEFAULT_CONTAINER, is_known_sidecar};
 pub(crate) use crate::model::StoredEvent;
-use crate::model::{CauseDetail, Diagnosis, FailureKind, JobObject, JobProgress, JobState, WallTime};
+use crate::model::{
+    CauseDetail, Diagnosis, FailureKind, JobObject, JobProgress, JobState, WallTime, without_rule_name,
+};
 
 /// What the Pods and events of a Job show.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -181,7 +183,7 @@ impl UnsuccessfulJob<'_> {
             "Failed",
             "FailureTarget",
         ];
-        self.job.start_time.is_some() && !USUAL.contains(&reason)
+        self.job.start_time.is_some() && !USUAL.contains(&without_rule_name(reason))
     }
 
     /// The `message` of the Job's own condition, for when no Pod shows a cause.

@@ -92,6 +92,17 @@ pub(crate) struct JobProgress {
     pub(crate) managed_by: Option<Cow<'static, str>>,
 }
 
+const BY_POLICY: &str = "PodFailurePolicy";
+
+/// The `reason` of a Job's condition or event, without the name or index of a rule, as in `PodFailurePolicy_Fatal`.
+/// The feature gate `PodFailurePolicyName` adds that.
+pub(crate) fn without_rule_name(reason: &str) -> &str {
+    match reason.split_once('_') {
+        Some((BY_POLICY, _rule)) => BY_POLICY,
+        _ => reason,
+    }
+}
+
 impl JobProgress {
     /// Whether the templates are known to have no container of this name, so that a webhook must have injected it.
     pub(crate) fn lacks_container(&self, name: &str) -> bool {
@@ -100,7 +111,7 @@ impl JobProgress {
 
     /// Whether the Job's condition says that `pod` matched a rule of its `podFailurePolicy` and so failed it.
     pub(crate) fn blames(&self, pod: &ObjectKey) -> bool {
-        let message = self.condition.as_ref().filter(|(reason, _)| &**reason == "PodFailurePolicy");
+        let message = self.condition.as_ref().filter(|(reason, _)| without_rule_name(reason) == BY_POLICY);
         let is_pod = |word: &str| word.split_once('/') == Some((&pod.namespace, &pod.name));
         message.is_some_and(|(_, message)| message.unmasked().split(' ').any(is_pod))
     }

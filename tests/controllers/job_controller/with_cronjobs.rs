@@ -11,7 +11,7 @@ use crate::job_controller::world::*;
 
 const CRONJOBS: &str = "/apis/batch/v1/namespaces/default/cronjobs";
 
-/// Starts all controllers beside the CronJob `tick`, whose Job template has `more` in its spec.
+/// Starts all controllers beside the CronJob `tick`, with `more` merged into its Job template.
 async fn with_cronjob(more: Value, annotations: Value) -> World {
     let mut world = World::new();
     world.kill().await;
@@ -21,7 +21,7 @@ async fn with_cronjob(more: Value, annotations: Value) -> World {
         "metadata": {"name": "tick", "annotations": annotations},
         "spec": {"schedule": "* * * * *", "concurrencyPolicy": "Forbid", "jobTemplate": {"spec": {"template": pod}}}});
     let mut cronjob = world.request(Method::POST, CRONJOBS, &cronjob).await.unwrap();
-    json_patch::merge(&mut cronjob["spec"]["jobTemplate"]["spec"], &more);
+    json_patch::merge(&mut cronjob["spec"]["jobTemplate"], &more);
     assert!(world.sandbox.store_unvalidated(find("batch", "v1", "cronjobs").unwrap(), &cronjob));
     world.sandbox.requests().reset();
     world.start_these(&Vec::from_iter(&REGISTRY));
@@ -68,11 +68,18 @@ async fn a_job_that_only_the_job_controller_cannot_decode_still_holds_back_its_c
 
 #[tokio::test(start_paused = true)]
 async fn a_template_with_a_field_that_is_not_implemented_is_left_to_the_built_in_controller() {
-    let gang = json!({"scheduling": {"policy": {"gang": {}}}});
+    let rule = json!({"name": "Fatal", "action": "FailJob", "onExitCodes": {"operator": "In", "values": [3]}});
     let insists = json!({"cronjob-controller.dev/job-controller": "cronjob-controller"});
-    for (annotations, manager) in [(json!({}), Value::Null), (insists, OURS.into())] {
-        let world = with_cronjob(gang.clone(), annotations).await;
-        assert_eq!(only_job(&world).await["spec"]["managedBy"], manager);
-        world.end().await;
+    for template in [
+        json!({"spec": {"scheduling": {"policy": {"gang": {}}}}}),
+        json!({"spec": {"podFailurePolicy": {"rules": [rule]}}}),
+        json!({"metadata": {"annotations": {"scheduling.k8s.io/workload-name": "training"}}}),
+        json!({"metadata": {"annotations": {"scheduling.k8s.io/group-template-name": "workers"}}}),
+    ] {
+        for (annotations, manager) in [(json!({}), Value::Null), (insists.clone(), OURS.into())] {
+            let world = with_cronjob(template.clone(), annotations).await;
+            assert_eq!(only_job(&world).await["spec"]["managedBy"], manager, "{template}");
+            world.end().await;
+        }
     }
 }

@@ -213,6 +213,8 @@ fn failures() -> Vec<Case> {
 /// What failures, successes and deletions mean by policy.
 fn policies() -> Vec<Case> {
     let by_code = |action: &str| json!([{ "action": action, "onExitCodes": { "operator": "In", "values": [7] } }]);
+    let mut named = by_code("FailJob");
+    named[0]["name"] = "BadInput".into();
     let disrupted =
         json!([{ "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] }]);
     let failure = |rules: Value| json!({ "podFailurePolicy": { "rules": rules } });
@@ -222,6 +224,8 @@ fn policies() -> Vec<Case> {
             .then(Pods(one(), Fail(1)))
             .then(Pods(one(), Fail(7)))
             .then(Holds("Failed")),
+        // With its default feature gates, the API server drops the name.
+        case("job-fails-by-named-rule", failure(named)).then(Pods(one(), Fail(7))).then(Holds("Failed")),
         case("disruption-ignored", json!({ "backoffLimit": 0, "podFailurePolicy": { "rules": disrupted } }))
             .then(Pods(one(), Disrupt))
             .then(Pods(one(), Succeed))
