@@ -19,7 +19,7 @@ use super::protocol::{
 use super::queue::Queue;
 use super::state::DeliveryOutcome;
 use super::text::{self, MessageContext};
-use super::{ControllerNotice, FileError, Request};
+use super::{ControllerNotice, FileError, Request, Response};
 use crate::model::{Flavor, Kinds, Notification, NotificationKind, Recipient, WallTime};
 
 /// Healthchecks records a check-in at its time of arrival, so a late success would count for a later run.
@@ -90,6 +90,11 @@ impl Protocol for Healthchecks {
         let problems = subscribed.iter().filter(|kind| kind.is_problem());
         let runs: Kinds = problems.chain([Recovered, Succeeded, Skipped]).collect();
         Recipient { runs, changes: incident_changes(runs).with(Dismissed), ..Recipient::of_nothing(name) }
+    }
+
+    /// 404 and 409 say that the CronJob's slug names no check, or several. Many CronJobs have none on purpose.
+    fn blames_message(&self, response: &Response) -> bool {
+        matches!(response.status, 400 | 404 | 409 | 413)
     }
 
     /// The check of a suspended CronJob would otherwise go down.

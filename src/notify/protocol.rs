@@ -21,7 +21,7 @@ use super::queue::{FIRST_BACKOFF, Queue};
 use super::slack::{Entry, Slack};
 use super::state::DeliveryOutcome;
 use super::text::MessageContext;
-use super::{ControllerNotice, FileError, ReceiverType, Request};
+use super::{ControllerNotice, FileError, ReceiverType, Request, Response};
 use crate::model::{Flavor, Kinds, Notification, NotificationKind, ObjectKey, Recipient, WallTime};
 
 /// How long a notification is retried before it is dropped, unless the protocol sets a shorter time.
@@ -88,9 +88,10 @@ pub(super) trait Protocol: Sync {
         false
     }
 
-    /// Whether the dispatcher keeps what the receiver has rejected with this HTTP status, and tries it again slowly.
-    fn keeps_rejected(&self, _status: u16) -> bool {
-        false
+    /// Whether a rejection is about the request itself, so that it would never be accepted. After any other, such as
+    /// one about the URL or the token, the notifications are kept and tried again.
+    fn blames_message(&self, response: &Response) -> bool {
+        matches!(response.status, 400 | 413 | 422)
     }
 
     /// The limit on the worker's backoff while all its requests fail.

@@ -19,7 +19,7 @@ use super::metrics::ReceiverMetrics;
 use super::protocol::{Alerts, Batch, Dispatcher, Protocol};
 use super::queue::{CAPACITY, Queue};
 use crate::clock::Clock;
-use crate::model::{Flavor, Notification, NotificationRoute, ObjectKey, Recipient};
+use crate::model::{Flavor, Kinds, Notification, NotificationRoute, ObjectKey, Recipient};
 use crate::util::bucket::Bucket;
 
 /// How many keys of settled notifications are remembered.
@@ -46,7 +46,8 @@ pub(super) enum DropReason {
 pub(super) enum DeliveryOutcome {
     Sent,
     Dropped(DropReason),
-    /// The receiver rejected it with this HTTP status. What the dispatcher does not keep is dropped.
+    /// The receiver rejected it with this HTTP status, but did not blame the message. A single notification stays in
+    /// the queue. Of other batches, what the dispatcher does not keep is dropped.
     RejectedForNow(u16),
     /// The request should be retried. The value is the minimum delay that the receiver asked for.
     Retry(Option<Duration>),
@@ -90,6 +91,15 @@ impl Outbox {
             let (receiver, cronjob, id) = (&self.name, &notification.cronjob, &notification.id);
             tracing::warn!(%receiver, %cronjob, %id, slug, %reason, "dropped a notification");
         }
+    }
+
+    /// Whether a rejected `notification` is dropped for the sake of a later alert of its CronJob. A firewall responds
+    /// with 403 to a text that it dislikes, and would otherwise hold up those alerts for a day.
+    fn must_yield(&self, notification: &Notification, status: u16) -> bool {
+        let holds_up_alert = |queued: &Notification, later: Kinds| {
+            queued.key == notification.key && later.iter().any(|kind| !kind.is_routine())
+        };
+        status == 403 && !self.queue.outdated_of(notification, holds_up_alert).is_empty()
     }
 
     /// Updates the queue depth gauge and returns its value.
@@ -321,6 +331,11 @@ impl State {
         outbox.dispatcher.on_outcome(batch, outcome, &mut outbox.queue, self.clock.mono());
         match (batch, outcome) {
             (Batch::Single { notification, .. }, DeliveryOutcome::Retry(_)) => {
+                outbox.queue.back_off(notification, self.clock.mono());
+            }
+            (Batch::Single { notification, .. }, DeliveryOutcome::RejectedForNow(status))
+                if !outbox.must_yield(notification, status) =>
+            {
                 outbox.queue.back_off(notification, self.clock.mono());
             }
             (Batch::Single { notification, .. }, _) => self.dequeue(index, std::slice::from_ref(notification), dropped),

@@ -62,7 +62,12 @@ impl Worker {
             let retry_after =
                 |outcome: &DeliveryOutcome| if let DeliveryOutcome::Retry(after) = outcome { *after } else { None };
             let mut pause = outcomes.iter().filter_map(retry_after).max();
-            if outcomes.iter().all(|outcome| matches!(outcome, DeliveryOutcome::Retry(_))) {
+            let needs_backoff = |outcome: &DeliveryOutcome| match outcome {
+                DeliveryOutcome::Retry(_) => true,
+                DeliveryOutcome::RejectedForNow(_) => protocol.pacing().is_none(),
+                DeliveryOutcome::Sent | DeliveryOutcome::Dropped(_) => false,
+            };
+            if outcomes.iter().all(needs_backoff) {
                 pause = pause.max(Some(backoff.mul_f64(random.random_range(0.75..=1.0))));
                 backoff = (backoff * 2).min(protocol.max_backoff());
             } else {
@@ -161,8 +166,10 @@ pub(super) fn classify(result: &Result<Response, DeliveryError>, protocol: &dyn 
         429 => DeliveryOutcome::Retry(retry_after.or(Some(FIRST_BACKOFF))),
         408 | 500.. => DeliveryOutcome::Retry(retry_after),
         status if protocol.retries_status(status) => DeliveryOutcome::Retry(retry_after),
-        status if protocol.keeps_rejected(status) => DeliveryOutcome::RejectedForNow(status),
-        status => DeliveryOutcome::Dropped(DropReason::Rejected(status)),
+        status if response.is_success() || protocol.blames_message(response) => {
+            DeliveryOutcome::Dropped(DropReason::Rejected(status))
+        }
+        status => DeliveryOutcome::RejectedForNow(status),
     }
 }
 

@@ -152,7 +152,7 @@ async fn a_redirect_is_not_followed() {
     let target = Server::accepting().await;
     for status in [302, 307] {
         let redirect = respond(status, &format!("location: {}\r\n", target.url("/")), "");
-        assert_eq!(deliver(vec![redirect]).await, (1, [0, 1, 0], 1));
+        assert_eq!(deliver(vec![redirect]).await, (2, [1, 0, 0], 1));
     }
     assert_eq!(target.requests().len(), 0);
 }

@@ -41,9 +41,9 @@ async fn a_notification_without_receivers_is_settled_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn temporary_failures_are_retried_for_a_day_and_others_are_not() {
+async fn failures_are_retried_for_a_day() {
     let reset = Some(Err(DeliveryError::Connection("reset".into())));
-    for reply in [status(404), status(408), status(409), status(429), status(500), status(503), reset, None] {
+    for reply in [302, 401, 404, 408, 409, 429, 500, 503].map(status).into_iter().chain([reset, None]) {
         let rig = Rig::new(receivers(&["cloudevents"]));
         rig.reply(move |_| reply.clone());
         rig.send("shop/report", 1, Failed);
@@ -52,13 +52,6 @@ async fn temporary_failures_are_retried_for_a_day_and_others_are_not() {
         assert!((1200..2000).contains(&rig.errors("cloudevents")), "{}", rig.errors("cloudevents"));
         sleep_secs(2 * 3600).await;
         assert_eq!((rig.counts("cloudevents"), rig.callbacks()), ([0, 1, 0], 1));
-    }
-    for code in [302, 400, 403, 410] {
-        let rig = Rig::new(receivers(&["cloudevents"]));
-        rig.reply(move |_| status(code));
-        rig.send("shop/report", 1, Failed);
-        sleep_secs(600).await;
-        assert_eq!((rig.attempts().len(), rig.counts("cloudevents"), rig.callbacks()), (1, [0, 1, 0], 1));
     }
 }
 

@@ -1,4 +1,4 @@
-//! What Slack is sent after it has rejected messages with a status that a user can correct.
+//! What a receiver is sent after it has rejected messages.
 
 use super::*;
 
@@ -14,8 +14,11 @@ fn posts(rig: &Rig) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn an_open_incident_is_tried_slowly_and_announced_once_even_after_days() {
-    for code in [401, 403, 404, 410] {
+    let responses =
+        [(302, ""), (400, "invalid_token"), (400, ""), (401, ""), (403, ""), (404, ""), (405, ""), (410, "")];
+    for (code, body) in responses {
         let rig = rejecting(code);
+        rig.reply(move |_| Some(Ok(Response::new(code, body))));
         rig.send("shop/report", 1, Failed);
         sleep_secs(3 * 24 * 3600).await;
         assert!((900..1200).contains(&rig.attempts().len()), "{}", rig.attempts().len());
@@ -26,10 +29,54 @@ async fn an_open_incident_is_tried_slowly_and_announced_once_even_after_days() {
         assert_eq!(posts(&rig).matches("`shop/report` *failed*").count(), 1);
         assert_eq!((rig.counts("slack"), rig.callbacks()), ([1, 0, 0], 1));
     }
-    let rig = rejecting(400);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_is_dropped_if_the_response_blames_it() {
+    for (receiver, code, body) in [
+        ("slack", 400, "invalid_payload"),
+        ("slack", 413, ""),
+        ("cloudevents", 400, ""),
+        ("cloudevents", 422, ""),
+        ("healthchecks", 404, "not found"),
+        ("healthchecks", 200, "OK (not found)"),
+    ] {
+        let rig = Rig::new(receivers(&[receiver]));
+        rig.reply(move |_| Some(Ok(Response::new(code, body))));
+        rig.send("shop/report", 1, Failed);
+        sleep_secs(600).await;
+        assert_eq!((rig.attempts().len(), rig.counts(receiver)), (1, [0, 1, 0]), "{receiver} {code}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_other_receivers_get_what_they_have_rejected_once_they_work_again() {
+    for (receiver, expected) in [("cloudevents", 1000), ("healthchecks", 500)] {
+        for code in [302, 401, 410] {
+            let rig = Rig::new(receivers(&[receiver]));
+            rig.reply(move |_| status(code));
+            for (run, number) in (1..=2).flat_map(|run| (0..500).map(move |number| (run, number))) {
+                rig.send(&format!("shop/report-{number}"), run, Failed);
+            }
+            sleep_secs(100).await;
+            assert!(rig.attempts().len() < 1200, "{receiver} {code}: {} requests", rig.attempts().len());
+            rig.reply(|_| status(200));
+            sleep_secs(120).await;
+            assert_eq!(rig.counts(receiver), [expected, 0, 0], "{receiver} {code}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_that_a_firewall_forbids_holds_up_no_later_alert_of_its_cronjob() {
+    let rig = Rig::new(receivers(&["cloudevents"]));
+    rig.reply(|request| status(if request.body.contains("report-1") { 403 } else { 200 }));
     rig.send("shop/report", 1, Failed);
     sleep_secs(600).await;
-    assert_eq!((rig.attempts().len(), rig.counts("slack")), (1, [0, 1, 0]));
+    assert_eq!(rig.counts("cloudevents"), [0, 0, 1]);
+    rig.send("shop/report", 2, Recovered);
+    sleep_secs(65).await;
+    assert_eq!(rig.counts("cloudevents"), [1, 1, 0]);
 }
 
 #[tokio::test(start_paused = true)]
