@@ -352,3 +352,10 @@ impl Subject for Alerts {
 fn no_alert_is_false_missing_or_surplus() {
     seeds::run_as_wished::<Alerts>();
 }
+
+#[test]
+#[ignore = "slow"]
+fn regression_seeds_pass() {
+    // A manual run fails while an incident about stuck Jobs is still open because it flaps.
+    seeds::check_regressions::<Alerts>(&[(51_594_001, 6)]);
+}

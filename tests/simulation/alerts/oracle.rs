@@ -1,7 +1,7 @@
 //! The invariants of alerts: no alert is false or missing, `list` agrees with the receivers, chat is not flooded, and
 //! each run is counted once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cronjob_controller::sandbox::store::Change;
 
@@ -235,17 +235,24 @@ impl Judge<'_> {
         })
     }
 
-    /// After the start of an incident, chat gets one reminder an hour, and hears once that the CronJob is behind.
+    /// After the start of an incident, chat gets one reminder an hour, and hears once that the CronJob is behind. If it
+    /// has only heard of stuck Jobs, it may hear of the first failure at once.
     fn chat(&self) -> impl Iterator<Item = Finding> {
         let (mut problem, mut behind, mut recovery) = (None, None, Some(0));
+        let mut problems_told = BTreeSet::new();
         self.said.iter().filter(|it| it.1 == "chat").filter_map(move |&(at, _, word)| {
             let before = match word {
                 "recovered" => {
                     (problem, behind) = (None, None);
+                    problems_told.clear();
                     recovery.replace(at)
                 }
                 "behind" => behind.replace(at),
-                _ => problem.replace(at),
+                _ => {
+                    let is_first_failure = word == "failed" && problems_told == BTreeSet::from(["stuck"]);
+                    problems_told.insert(word);
+                    problem.replace(at).filter(|_| !is_first_failure)
+                }
             };
             recovery.take_if(|_| word != "recovered");
             // A failover repeats what was sent but not recorded yet. An outage of chat delays or replaces messages.
@@ -259,7 +266,7 @@ impl Judge<'_> {
             Some((
                 Invariant::ChatNotFlooded,
                 at,
-                format!("chat was told {word} only {} s after the same", (at - before) / SECOND),
+                format!("chat was told {word} only {} s after a post of its kind", (at - before) / SECOND),
             ))
         })
     }
