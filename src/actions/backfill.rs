@@ -3,15 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use anyhow::{anyhow, bail};
+use anyhow::{anyhow, bail, ensure};
 
 use super::request::RunParameters;
 use super::target::Target;
 use super::trigger::blocker;
 use crate::api::rfc3339;
 use crate::client::FieldOwners;
-use crate::mask::Mask;
-use crate::model::{Environment, Outstanding, Policy, Reason, Uid, WallTime};
+use crate::model::{Outstanding, Policy, Reason, Uid, WallTime};
 use crate::plan::{Budget, MAX_BACKFILL_RUNS, PREFIX, Plan, Prospect, Rejection, RequestKind, UserTime};
 use crate::query::{CronJobRecord, CronJobSnapshot, text};
 
@@ -23,23 +22,22 @@ pub(super) fn range_text(first: WallTime, last: WallTime) -> String {
     format!("{}..{}", rfc3339(first, 0), rfc3339(last, 0))
 }
 
-/// Variables as the flags that set them, with secrets masked.
-fn describe(variables: &Environment) -> String {
-    if variables.is_empty() {
-        return "no --env".to_owned();
-    }
-    let flag = |(name, value)| format!("--env {}", Mask::default().apply(&format!("{name}={value}"), &[]));
-    Vec::from_iter(variables.iter().map(flag)).join(" ")
-}
-
 pub(crate) struct BackfillOptions {
     pub(crate) parameters: RunParameters,
     /// The CronJobs of a command that backfills several. It is empty for a single one.
     pub(crate) together: BTreeSet<Uid>,
+    /// The CronJobs for which the user has agreed that `--failed` reuses the variables of earlier backfills.
+    pub(crate) may_reuse_variables: BTreeSet<Uid>,
+}
+
+impl BackfillOptions {
+    pub(crate) fn new(parameters: RunParameters, together: BTreeSet<Uid>) -> Self {
+        Self { parameters, together, may_reuse_variables: BTreeSet::new() }
+    }
 }
 
 impl Target<'_> {
-    fn time(&self, at: WallTime) -> String {
+    pub(super) fn time(&self, at: WallTime) -> String {
         text::time(at, self.snapshot.zone(self.as_of))
     }
 
@@ -75,7 +73,7 @@ impl Target<'_> {
         options: &BackfillOptions,
         is_needed: impl Fn(&CronJobRecord) -> bool,
     ) -> anyhow::Result<bool> {
-        let BackfillOptions { parameters, together } = options;
+        let BackfillOptions { parameters, together, .. } = options;
         if self.cronjob().spec.policy == Policy::Replace
             && let Some(at) = self.snapshot.starts(self.as_of).next()
         {
@@ -106,32 +104,6 @@ impl Target<'_> {
             self.warn(&format!("the backfill waits while Job {job} is active"));
         }
         Ok(true)
-    }
-
-    /// Prints the variables with which `times` are repeated, if there are any. `given` are those of `--env`. It fails
-    /// if the variables of a time are lost, and none are given.
-    fn show_variables(&self, plan: &Plan, times: &[WallTime], given: &Environment) -> anyhow::Result<()> {
-        let backfills = plan.started_backfills();
-        let mut groups: BTreeMap<Environment, Vec<WallTime>> = BTreeMap::new();
-        for &at in times {
-            let mut variables = backfills.variables(at);
-            variables.add(given);
-            if let Some(id) = variables.lost_with {
-                bail!(
-                    "the run for {} had variables that are no longer known, because the annotation {PREFIX}run.{id} was \
-                     removed. Pass them again with --env, and limit that with --from and --to. To run a time without \
-                     variables, leave out --failed",
-                    self.time(at)
-                );
-            }
-            groups.entry(variables.known).or_default().push(at);
-        }
-        if groups.keys().any(|variables| !variables.is_empty()) {
-            for (variables, times) in &groups {
-                self.announce(&format!("repeats {}, with {}", self.describe_times(times, "run"), describe(variables)));
-            }
-        }
-        Ok(())
     }
 
     /// Says what the upstreams do to the runs that a request of this `kind` has for `times`.
@@ -235,7 +207,7 @@ pub(crate) async fn backfill(
 }
 
 /// The outstanding times in `range` that nothing is going to start.
-fn times_to_repeat(plan: &Plan, range: &RangeInclusive<WallTime>) -> Vec<WallTime> {
+pub(super) fn times_to_repeat(plan: &Plan, range: &RangeInclusive<WallTime>) -> Vec<WallTime> {
     let prospects = plan.prospects(plan.cronjob().history.get());
     plan.outstanding().times_within(range.clone()).filter(|at| prospects.of(*at).is_none()).collect()
 }
@@ -258,7 +230,11 @@ pub(crate) async fn backfill_failed(
     if let Some(warning) = target.snapshot.warning_of_done_work(target.as_of, first..=last) {
         target.warn(&warning);
     }
-    target.show_variables(&plan, &times, &options.parameters.env)?;
+    let reusing = target.check_variables(&plan, &times, &options.parameters.env)?;
+    ensure!(
+        reusing.is_empty() || options.may_reuse_variables.contains(&target.snapshot.cronjob.uid),
+        "a backfill with variables has failed meanwhile, so nothing was started. Repeat the command to see them"
+    );
     // The same command may be running a second time.
     let (snapshot, as_of) = (target.snapshot.clone(), target.as_of);
     let is_needed = |live: &CronJobRecord| {

@@ -11,7 +11,7 @@ use anyhow::ensure;
 use clap::Args;
 
 use super::change::{ChangeArgs, RequestArgs};
-use super::outstanding::{ChoiceArgs, PastRange, selection_group};
+use super::outstanding::{ChoiceArgs, PastRange, Question, selection_group};
 use super::session::Session;
 use super::when::When;
 use crate::actions::{self, BackfillOptions, Target};
@@ -36,7 +36,8 @@ pub(in crate::cli) struct BackfillArgs {
     #[arg(long, value_name = "TIME", default_value = "now")]
     to: When,
     /// Run only the outstanding times: those of a backfill, or of missed-runs: all, that have had no success. It takes
-    /// several CronJobs. With -l, --all or -A, it lists them and asks first.
+    /// several CronJobs. With -l, --all or -A, it lists them and asks first. It also asks before it reuses the
+    /// variables of an earlier backfill.
     #[arg(long)]
     failed: bool,
     /// Also backfill the CronJobs that follow through the annotation after, upstreams first.
@@ -57,8 +58,9 @@ pub(super) async fn execute(args: BackfillArgs) -> anyhow::Result<()> {
     let is_one_name = matches!(&selection, Selection::Names(names) if names.len() == 1);
     ensure!(failed || is_one_name, "only --failed takes several CronJobs; name one");
     if is_one_name && !with_dependents && !cancel {
-        let action =
-            async |session: &Session, target: &mut Target<'_>| one(session, target, range, failed, &request).await;
+        let action = async |session: &Session, target: &mut Target<'_>| {
+            one(session, target, range, failed, question, &request).await
+        };
         return change.apply(selection, action).await;
     }
     let session = change.connect().await?;
@@ -80,11 +82,16 @@ async fn one(
     target: &mut Target<'_>,
     range: PastRange,
     failed: bool,
+    question: Question,
     request: &RequestArgs,
 ) -> anyhow::Result<()> {
     let range = range.of(session, &target.snapshot)?;
-    let options = BackfillOptions { parameters: request.parameters(), together: BTreeSet::new() };
+    let mut options = BackfillOptions::new(request.parameters(), BTreeSet::new());
     let times = if failed {
+        if target.show_variables(&range, &options.parameters.env)? {
+            failed::ask_about_variables(session, question)?;
+            options.may_reuse_variables.insert(target.snapshot.cronjob.uid.clone());
+        }
         actions::backfill_failed(target, range, &options).await?
     } else {
         let times = actions::check_backfill(target, &range, &options.parameters).await?;

@@ -47,6 +47,15 @@ impl CronJobSnapshot {
         let analysis = Analysis::new(self, as_of, &evidence);
         analysis.time_that_may_be_done(range).map(|at| analysis.describe_doubt(at))
     }
+
+    /// Those of `times` whose scheduled run is known to have failed, or to have been missed although its time is wanted.
+    pub(crate) fn times_with_failed_scheduled_run(&self, as_of: AsOf, times: &[WallTime]) -> Vec<WallTime> {
+        let evidence = Evidence::default();
+        let analysis = Analysis::new(self, as_of, &evidence);
+        let has_failed = |run: &&Run| run.outcome.is_failure() || run.is_problem() && analysis.needs_every_time();
+        let failed = Vec::from_iter(analysis.scheduled().filter(has_failed));
+        times.iter().copied().filter(|at| failed.iter().any(|run| run.covers(*at))).collect()
+    }
 }
 
 impl Analysis<'_> {

@@ -48,6 +48,8 @@ pub(crate) enum Hindrance {
     Requested(Arc<str>),
     /// A scheduled run waits for a slot in the pool, and will do the work.
     Queued,
+    /// An edit of the schedule has made a run due, which another controller will start.
+    DueAfterEdit,
     /// The CronJob of this name has not succeeded for the run.
     Upstream(Arc<str>),
     /// A manual run or a backfill had succeeded before the run started, and may have done its work.
@@ -132,6 +134,8 @@ impl Analysis<'_> {
             Some(Hindrance::Running)
         } else if self.newest_unrecorded().as_ref().is_some_and(waits_for_slot) {
             Some(Hindrance::Queued)
+        } else if self.run_before_edit().is_some() {
+            Some(Hindrance::DueAfterEdit)
         } else if let Some(name) = self.unsatisfied_upstream(reason.run.at) {
             Some(Hindrance::Upstream(name))
         } else {

@@ -31,7 +31,7 @@ pub(super) async fn execute(
     let range = range.of(session, &root)?;
     let (members, ranges) = ranges_of_chain(session, root, range).context(NOTHING_REQUESTED)?;
     ask_about_paused(session, members.get(1..).unwrap_or_default(), question)?;
-    let options = BackfillOptions { parameters: request.parameters(), together: ranges.keys().cloned().collect() };
+    let options = BackfillOptions::new(request.parameters(), ranges.keys().cloned().collect());
 
     let batch = Batch::new(session, members.len(), DoneLines::Hidden);
     let results = batch.run(members, async |target| {

@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use anyhow::ensure;
 
 use super::wait::{self, Times};
-use crate::actions::{self, BackfillOptions};
+use crate::actions::{self, BackfillOptions, Target};
 use crate::cli::cron::batch::{Batch, DoneLines, count};
 use crate::cli::cron::change::RequestArgs;
 use crate::cli::cron::outstanding::{PastRange, Question, describe_pause, list_times, require_dependents};
 use crate::cli::cron::session::Session;
 use crate::cli::terminal;
 use crate::client::{CommandReporter, Selection};
+use crate::model::{Environment, Uid};
 use crate::query::{CronJobSnapshot, levels, with_descendants};
 
 pub(super) struct Repetition {
@@ -28,20 +29,30 @@ struct Found {
     /// Those whose outstanding times get no request.
     left_out: Vec<CronJobSnapshot>,
     times: Times,
+    /// The chosen ones whose times are repeated with variables of earlier backfills.
+    reusing: BTreeSet<Uid>,
+}
+
+pub(super) fn ask_about_variables(session: &Session, question: Question) -> anyhow::Result<()> {
+    question.ask(session, "Run the outstanding times with these variables?", "nothing was started")
 }
 
 impl Repetition {
     pub(super) async fn execute(&self, session: &Session, request: &RequestArgs) -> anyhow::Result<()> {
-        let Found { chosen, mut left_out, times } = self.find(session).await?;
+        let parameters = request.parameters();
+        let Found { chosen, mut left_out, times, reusing } = self.find(session, &parameters.env).await?;
         let left_out_count = left_out.len();
         if chosen.is_empty() {
-            terminal::note(format!("No CronJob in {} has outstanding times to run.", session.scope));
+            let other = if left_out.is_empty() { "" } else { "other " };
+            terminal::note(format!("No {other}CronJob in {} has outstanding times to run.", session.scope));
         } else if !self.has_names() {
             let question = format!("Run the outstanding times of {}?", count(chosen.len()));
             self.question.ask(session, &question, "nothing was started")?;
+        } else if !reusing.is_empty() {
+            ask_about_variables(session, self.question)?;
         }
         let together = chosen.iter().map(|snapshot| snapshot.cronjob.uid.clone()).collect();
-        let options = BackfillOptions { parameters: request.parameters(), together };
+        let options = BackfillOptions { parameters, together, may_reuse_variables: reusing };
         let (batch, mut requested) = (Batch::new(session, chosen.len(), DoneLines::Hidden), Vec::new());
         for level in levels(chosen) {
             let results = batch.run(level, async |target| {
@@ -65,23 +76,34 @@ impl Repetition {
     }
 
     /// Why the times of a CronJob are run only if the user names it, and what to do.
-    fn why_not(&self, session: &Session, snapshot: &CronJobSnapshot) -> anyhow::Result<Option<String>> {
+    fn why_not(&self, session: &Session, target: &Target<'_>, given: &Environment) -> anyhow::Result<Option<String>> {
+        let snapshot = &target.snapshot;
         let command = |verb: &str, flags: &str| {
             session.client.invocation.own(&format!("{verb} {}{flags}", snapshot.cronjob.arguments()))
         };
-        if let Some(doubt) = snapshot.warning_of_done_work(session.as_of, self.range.of(session, snapshot)?) {
+        let range = self.range.of(session, snapshot)?;
+        if let Some(doubt) = snapshot.warning_of_done_work(session.as_of, range.clone()) {
             return Ok(Some(format!("{doubt}; see `{}`", command("explain", ""))));
         }
-        let pause = describe_pause(session, snapshot);
-        Ok(pause.map(|pause| format!("{pause}. To run its times all the same: {}", command("backfill", " --failed"))))
+        let own_command = command("backfill", " --failed");
+        if let Some(pause) = describe_pause(session, snapshot) {
+            return Ok(Some(format!("{pause}. To run its times all the same: {own_command}")));
+        }
+        // The dependents of a named CronJob usually have its variables, so they share its question.
+        if !self.has_names() && target.reuses_variables(&range, given) {
+            let why = "it would reuse the variables of an earlier backfill";
+            return Ok(Some(format!("{why}. To see them and decide: {own_command}")));
+        }
+        Ok(None)
     }
 
     fn has_names(&self) -> bool {
         matches!(self.selection, Selection::EarlierNames(_))
     }
 
-    /// Chooses the named CronJobs, and the others that have outstanding times. Lists them if the user will be asked.
-    async fn find(&self, session: &Session) -> anyhow::Result<Found> {
+    /// Chooses the named CronJobs, and the others that have outstanding times. Lists them if the user will be asked,
+    /// and prints their variables. `given` are those of `--env`.
+    async fn find(&self, session: &Session, given: &Environment) -> anyhow::Result<Found> {
         let mut snapshots = if self.with_dependents {
             session.snapshots_in_chains(&self.selection).await?
         } else {
@@ -100,16 +122,27 @@ impl Repetition {
             if outstanding.is_empty() && !is_named {
                 continue;
             }
-            found.times.insert(uid, outstanding.times().collect());
-            if !is_named && let Some(why) = self.why_not(session, &snapshot)? {
-                session.report.warning(format!("{} is left out: {why}", snapshot.cronjob));
-                found.left_out.push(snapshot);
+            found.times.insert(uid.clone(), outstanding.times().collect());
+            let target = session.target(snapshot);
+            if !is_named && let Some(why) = self.why_not(session, &target, given)? {
+                session.report.warning(format!("{} is left out: {why}", target.snapshot.cronjob));
+                found.left_out.push(target.snapshot);
                 continue;
             }
             if !self.has_names() {
-                list_times(session, &snapshot, &outstanding);
+                list_times(session, &target.snapshot, &outstanding);
             }
-            found.chosen.push(snapshot);
+            let range = self.range.of(session, &target.snapshot);
+            match range.and_then(|range| target.show_variables(&range, given)) {
+                Ok(is_reusing) => {
+                    found.reusing.extend(is_reusing.then_some(uid));
+                    found.chosen.push(target.snapshot);
+                }
+                Err(error) => {
+                    session.report.error(format!("{}: {error:#}", target.snapshot.cronjob));
+                    found.left_out.push(target.snapshot);
+                }
+            }
         }
         Ok(found)
     }
