@@ -14,6 +14,7 @@ use crate::plan::RunId;
 /// The minimum `ttlSecondsAfterFinished` of a directly created Job. The Job is the only record of the run, so a shorter
 /// TTL in the template is raised to this.
 const MIN_TTL_S: u32 = 3600;
+const ZONE_HINT: &str = ". If the controller uses another time zone, pass that as --default-time-zone";
 
 /// Creates the Job and returns its name.
 pub(super) async fn create(target: &Target<'_>, parameters: &RunParameters) -> anyhow::Result<String> {
@@ -22,7 +23,8 @@ pub(super) async fn create(target: &Target<'_>, parameters: &RunParameters) -> a
     // The new Job triggers a reconcile in the built-in controller, which may then start a run that is still due.
     if let Some(at) = target.startable_run() {
         let due = format!("the run scheduled for {at} is still due, and the controller may start it too");
-        ensure!(!is_exclusive, "{due}; --force accepts the overlap");
+        let zone_hint = if cronjob.names_time_zone() { "" } else { ZONE_HINT };
+        ensure!(!is_exclusive, "{due}; --force accepts the overlap{zone_hint}");
         target.warn(&due);
     }
     // If runs must not overlap, the Job's name is derived from the existing Jobs and the status. Concurrent commands

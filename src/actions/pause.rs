@@ -10,16 +10,18 @@ use serde_json::{Value, json};
 
 use super::managers::ChangedCronJob;
 use super::target::{Target, annotation};
-use crate::api::{encode_pause_note, wire};
+use crate::api::{decode_pause_until, encode_pause_note, wire};
 use crate::client::{CommandScope, FieldOwners, FieldPath, Suspect, find_leader, is_created_by_built_in, is_readopted};
-use crate::model::{Adoption, PAUSE_UNTIL_NOTE_ANNOTATION, Pause, SUSPEND_NOTE_ANNOTATION, StoredHistory, WallTime};
-use crate::plan::PREFIX;
+use crate::model::{
+    Adoption, LengthenedPause, PAUSE_UNTIL_NOTE_ANNOTATION, Pause, SUSPEND_NOTE_ANNOTATION, StoredHistory, WallTime,
+};
+use crate::plan::{PREFIX, UserTime};
 use crate::query::{CronJobRecord, CurrentPause, DueRuns, TooOld, text};
 
 const PAUSE_UNTIL: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/pause-until"]);
 const RESUME: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/resume"]);
 /// The fields that [`resume`] changes.
-pub(crate) const RESUMED_FIELDS: [FieldPath; 3] = [FieldPath::SUSPEND, PAUSE_UNTIL, RESUME];
+const RESUMED_FIELDS: [FieldPath; 3] = [FieldPath::SUSPEND, PAUSE_UNTIL, RESUME];
 
 /// The flags of `pause`.
 pub(crate) struct PauseOptions {
@@ -33,7 +35,7 @@ impl PauseOptions {
     /// A pause that this command begins.
     fn new_pause(&self, target: &Target<'_>) -> Pause {
         let (since, by) = (Some(target.as_of.now), Some((*target.client.field_manager).into()));
-        Pause { since, by, reason: self.reason.clone(), is_by_selector: false }
+        Pause { since, by, reason: self.reason.clone(), is_by_selector: !self.is_named, lengthened: None }
     }
 }
 
@@ -47,6 +49,11 @@ fn end_suspension(patch: &mut Value) {
     set_note(patch, SUSPEND_NOTE_ANNOTATION, None);
 }
 
+fn remove_pause_until(patch: &mut Value) {
+    patch["metadata"]["annotations"][format!("{PREFIX}pause-until")] = Value::Null;
+    set_note(patch, PAUSE_UNTIL_NOTE_ANNOTATION, None);
+}
+
 /// Sets `spec.suspend` to true.
 pub(crate) async fn suspend(target: &mut Target<'_>, options: &PauseOptions) -> anyhow::Result<()> {
     if !target.snapshot.cronjob.spec.suspend {
@@ -55,7 +62,7 @@ pub(crate) async fn suspend(target: &mut Target<'_>, options: &PauseOptions) -> 
     if target.snapshot.cronjob.spec.suspend {
         return amend_suspension(target, options).await;
     }
-    let pause = Pause { is_by_selector: !options.is_named, ..options.new_pause(target) };
+    let pause = options.new_pause(target);
     let (object, mut patch) = (target.cronjob().json(), json!({"spec": {"suspend": true}}));
     set_note(&mut patch, SUSPEND_NOTE_ANNOTATION, Some(&pause));
     patch_pause_fields(target, object, &patch, "ends the pause").await?;
@@ -98,8 +105,12 @@ pub(crate) async fn pause_until(
         target.announce(&format!("stays {before}; name it to change that"));
         return Ok(());
     }
+    let object = target.refresh().await?;
     let mut patch = annotation("pause-until", Some(&text::timestamp(until, zone)));
     let mut pause = options.new_pause(target);
+    if pause.is_by_selector {
+        pause.lengthened = pause_to_restore(target, &object);
+    }
     if let Some(CurrentPause { origin, .. }) = target.snapshot.current_pause(target.as_of) {
         (pause.since, pause.reason) = (origin.since.or(pause.since), pause.reason.or(origin.reason));
     }
@@ -108,7 +119,6 @@ pub(crate) async fn pause_until(
         // The suspension ends in the same patch that begins the pause, so that no missed run can start in between.
         end_suspension(&mut patch);
     }
-    let object = target.refresh().await?;
     warn_of_release(target, &object).await;
     patch_pause_fields(target, object, &patch, "changes the pause").await?;
     if cronjob.spec.suspend {
@@ -121,22 +131,34 @@ pub(crate) async fn pause_until(
     Ok(())
 }
 
+/// The `pause-until` that must come back when a selector's pause, which is about to replace it, is ended.
+fn pause_to_restore(target: &Target<'_>, object: &Value) -> Option<Box<LengthenedPause>> {
+    target.snapshot.paused_until(target.as_of)?;
+    let origin = decode_pause_until(object);
+    if origin.is_by_selector {
+        return origin.lengthened;
+    }
+    let until = PAUSE_UNTIL.of(object).as_str()?.into();
+    let has_note = origin.by.as_deref() == Some(&target.client.field_manager) || origin.reason.is_some();
+    let note = has_note.then(|| encode_pause_note(&Pause { lengthened: None, ..origin }).into());
+    Some(Box::new(LengthenedPause { until, note }))
+}
+
 /// Ends every kind of pause: `spec.suspend`, the `pause-until` annotation and a pause after failures.
 ///
-/// The caller must restore the managers of [`RESUMED_FIELDS`] afterwards, even if the CronJob was not paused: an earlier
+/// The caller must restore the field managers afterwards, even if the CronJob was not paused: an earlier
 /// `resume` may have left them, or the pause may have ended in another way.
-pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<ChangedCronJob> {
+pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<Resumption> {
     // The annotation is looked up in the raw object, because the parsed policy omits an invalid value.
-    let (object, until) = (target.refresh().await?, format!("{PREFIX}pause-until"));
+    let object = target.refresh().await?;
     let (cronjob, mut patch) = (target.cronjob(), Value::Null);
     // Without a readable history annotation, the controller may have paused the CronJob in memory only.
     let has_history = matches!(cronjob.history, StoredHistory::Valid(_));
     if cronjob.is_paused_after_failures() || cronjob.policy().pause_after_failures.is_some() && !has_history {
         patch = annotation("resume", Some(target.token));
     }
-    if object["metadata"]["annotations"][&until].is_string() {
-        patch["metadata"]["annotations"][&until] = Value::Null;
-        set_note(&mut patch, PAUSE_UNTIL_NOTE_ANNOTATION, None);
+    if PAUSE_UNTIL.of(&object).is_string() {
+        remove_pause_until(&mut patch);
         warn_of_restored_pause(target, &object);
     }
     if cronjob.spec.suspend {
@@ -148,40 +170,64 @@ pub(crate) async fn resume(target: &mut Target<'_>) -> anyhow::Result<ChangedCro
         patch_pause_fields(target, object, &patch, "pauses it again").await?;
         announce_resumption(target);
     }
-    Ok(changed(target))
+    Ok(Resumption { changed: changed(target, RESUMED_FIELDS.into()), is_still_paused: false })
 }
 
-/// What `resume` with a selector has done to one CronJob.
-pub(crate) enum Resumption {
-    /// No pause is left. The caller must restore the managers of [`RESUMED_FIELDS`].
-    Complete(ChangedCronJob),
-    /// Its suspension has ended, and another kind of pause goes on. The caller must restore the managers of
-    /// `spec.suspend`.
-    Partial(ChangedCronJob),
-    /// It stays paused.
-    Left,
+/// What `resume` has done to one CronJob.
+pub(crate) struct Resumption {
+    /// The caller must restore its field managers.
+    pub(crate) changed: ChangedCronJob,
+    pub(crate) is_still_paused: bool,
 }
 
-/// Ends the suspension if `pause --all` or `pause -l` has made it, and no other pause.
+/// Ends the pauses that `pause --all` or `pause -l` has made, and no other. A `pause-until` that they have lengthened
+/// gets its former value.
 pub(crate) async fn resume_selected(target: &mut Target<'_>) -> anyhow::Result<Resumption> {
     let (object, cronjob) = (target.refresh().await?, target.cronjob());
-    let has_other_pause = target.snapshot.paused_until(target.as_of).is_some() || cronjob.is_paused_after_failures();
-    if !cronjob.spec.suspend && !has_other_pause {
-        target.announce(&format!("is not paused{}", next_run(target)));
-        return Ok(Resumption::Complete(changed(target)));
+    let (mut patch, mut fields) = (Value::Null, Vec::new());
+    let mut is_suspended = cronjob.spec.suspend;
+    if is_suspended && cronjob.pause.as_ref().is_some_and(|pause| pause.is_by_selector) {
+        end_suspension(&mut patch);
+        fields.push(FieldPath::SUSPEND);
+        is_suspended = false;
     }
-    if !cronjob.spec.suspend || !cronjob.pause.as_ref().is_some_and(|pause| pause.is_by_selector) {
-        return Ok(Resumption::Left);
+
+    let mut has_pause_until = target.snapshot.paused_until(target.as_of).is_some();
+    let origin = decode_pause_until(&object);
+    if has_pause_until && origin.is_by_selector {
+        match origin.lengthened.filter(|former| is_in_future(target, &former.until)) {
+            Some(former) => {
+                let annotations = &mut patch["metadata"]["annotations"];
+                annotations[format!("{PREFIX}pause-until")] = (*former.until).into();
+                annotations[PAUSE_UNTIL_NOTE_ANNOTATION] = former.note.as_deref().into();
+                // A pause with a note is the command's own, and counts as that only while it owns the annotation.
+                fields.extend(former.note.is_none().then_some(PAUSE_UNTIL));
+            }
+            None => {
+                remove_pause_until(&mut patch);
+                fields.push(PAUSE_UNTIL);
+                has_pause_until = false;
+            }
+        }
     }
-    let mut patch = Value::Null;
-    end_suspension(&mut patch);
-    patch_pause_fields(target, object, &patch, "pauses it again").await?;
-    if has_other_pause {
-        target.announce("is no longer suspended, but still paused");
-        return Ok(Resumption::Partial(changed(target)));
+
+    let is_still_paused = is_suspended || has_pause_until || cronjob.is_paused_after_failures();
+    if !patch.is_null() {
+        patch_pause_fields(target, object, &patch, "pauses it again").await?;
     }
-    announce_resumption(target);
-    Ok(Resumption::Complete(changed(target)))
+    match (patch.is_null(), is_still_paused) {
+        (true, true) => {}
+        (true, false) => target.announce(&format!("is not paused{}", next_run(target))),
+        (false, true) => target.announce("no longer has the pause of --all or -l, but is still paused"),
+        (false, false) => announce_resumption(target),
+    }
+    let fields = if is_still_paused { fields } else { RESUMED_FIELDS.into() };
+    Ok(Resumption { changed: changed(target, fields), is_still_paused })
+}
+
+/// Whether `until`, a value of the annotation `pause-until`, has yet to pass.
+fn is_in_future(target: &Target<'_>, until: &str) -> bool {
+    UserTime::parse(until).is_ok_and(|until| until.resolve(target.snapshot.zone(target.as_of)) > target.as_of.now)
 }
 
 /// Call it right after the patch. In any later version, a controller may already have started the run.
@@ -195,9 +241,9 @@ fn announce_resumption(target: &Target<'_>) {
     }
 }
 
-fn changed(target: &Target<'_>) -> ChangedCronJob {
+fn changed(target: &Target<'_>, fields: Vec<FieldPath>) -> ChangedCronJob {
     let jobs = target.snapshot.jobs.iter().flatten().map(|job| job.job.clone()).collect();
-    ChangedCronJob { cronjob: CronJobRecord::clone(&target.snapshot.cronjob), jobs }
+    ChangedCronJob { cronjob: CronJobRecord::clone(&target.snapshot.cronjob), jobs, fields }
 }
 
 fn warn_of_due_runs(target: &Target<'_>, due: &DueRuns) {

@@ -10,7 +10,7 @@ use tokio::sync::OnceCell;
 use crate::api::wire;
 use crate::client::{Client, CommandReporter, DryRun, FieldPath, Leader};
 use crate::plan::PREFIX;
-use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, Evidence, RunOutcome, text};
+use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, text};
 
 const FIRST_POLL: Duration = Duration::from_millis(50);
 pub(super) const POLL: Duration = Duration::from_secs(1);
@@ -76,9 +76,7 @@ impl Target<'_> {
 
     /// The scheduled time of the oldest run that is due and that nothing blocks, as text.
     pub(super) fn startable_run(&self) -> Option<String> {
-        let runs = self.snapshot.runs(self.as_of, &Evidence::default());
-        let run = runs.iter().rfind(|run| run.outcome == RunOutcome::Waiting && run.reason.is_none())?;
-        Some(text::time(run.scheduled_time, self.snapshot.zone(self.as_of)))
+        Some(text::time(self.snapshot.startable_run(self.as_of)?, self.snapshot.zone(self.as_of)))
     }
 
     pub(super) fn stop_command(&self, id: &str) -> String {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::decode::Time;
-use crate::model::{PAUSE_UNTIL_NOTE_ANNOTATION, Pause, SUSPEND_NOTE_ANNOTATION, WallTime};
+use crate::model::{LengthenedPause, PAUSE_UNTIL_NOTE_ANNOTATION, Pause, SUSPEND_NOTE_ANNOTATION, WallTime};
 
 /// A longer note was not written by `pause`.
 const MAX_NOTE_BYTES: usize = 2048;
@@ -25,6 +25,16 @@ struct Note {
     reason: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     selector: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lengthened: Option<Lengthened>,
+}
+
+/// The JSON of a [`LengthenedPause`].
+#[derive(Serialize, Deserialize)]
+struct Lengthened {
+    until: Box<str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<Box<str>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -75,8 +85,16 @@ impl PauseField {
 
 /// The value of the annotation that describes `pause`.
 pub(crate) fn encode_pause_note(pause: &Pause) -> String {
-    let Pause { since, by, reason, is_by_selector } = pause.clone();
-    serde_json::to_string(&Note { since: since.map(Time), by, reason, selector: is_by_selector }).unwrap_or_default()
+    let Pause { since, by, reason, is_by_selector, lengthened } = pause.clone();
+    let lengthened = lengthened.map(|former| Lengthened { until: former.until, note: former.note });
+    let note = Note { since: since.map(Time), by, reason, selector: is_by_selector, lengthened };
+    serde_json::to_string(&note).unwrap_or_default()
+}
+
+/// The origin of the annotation `pause-until` of the CronJob `object`, even if that is suspended too.
+pub(crate) fn decode_pause_until(object: &Value) -> Pause {
+    let note = object["metadata"]["annotations"][PAUSE_UNTIL_NOTE_ANNOTATION].as_str();
+    decode_pause(&object.to_string(), PauseField::PauseUntil, note)
 }
 
 /// The origin of `field` in the JSON `object` of a CronJob. `note` is the value of that field's note.
@@ -89,12 +107,13 @@ pub(super) fn decode_pause(object: &str, field: PauseField, note: Option<&str>) 
     // The time of an entry is that of its manager's last write, which is no earlier than the pause.
     let written_at = owners.iter().filter_map(|owner| owner.time).min();
     match note.filter(is_current) {
-        Some(Note { since, by, reason, selector }) => Pause {
+        Some(Note { since, by, reason, selector, lengthened }) => Pause {
             since: since.map(|time| time.0).or(written_at),
             by,
             reason: reason.filter(|reason| Pause::is_valid_reason(reason)),
             // Another manager that has set the field too wants the pause to last.
             is_by_selector: selector && owners.len() <= 1,
+            lengthened: lengthened.map(|Lengthened { until, note }| LengthenedPause { until, note }.into()),
         },
         None => {
             Pause { since: written_at, by: owners.first().map(|owner| (*owner.manager).into()), ..Pause::default() }

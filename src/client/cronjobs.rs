@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::{
     Client, CommandReporter, CommandScope, CronJobRecord, DryRun, FieldOwners, FieldPath, MERGE_PATCH, Selection,
 };
-use crate::api::wire;
-use crate::model::{ApiFailure, Flavor};
+use crate::api::{status_patch, wire};
+use crate::model::{ApiFailure, CronJobStatus, Flavor};
 
 const CONFLICT_RETRIES: usize = 8;
 
@@ -155,6 +155,22 @@ impl CronJobRecord {
             }
         }
         bail!("another client keeps changing it; repeat the command")
+    }
+
+    /// Like [`Self::update`], for the status that `make_status` computes from the CronJob.
+    pub(crate) async fn update_status(
+        &mut self,
+        client: &Client,
+        make_status: impl Fn(&Self) -> CronJobStatus,
+    ) -> anyhow::Result<bool> {
+        let make_patch = |live: &Self| {
+            let status = make_status(live);
+            if status == live.status {
+                return Ok(None);
+            }
+            Ok(Some(serde_json::from_slice(&status_patch(&live.status, &status, &live.resource_version))?))
+        };
+        self.update(client, "/status", make_patch).await
     }
 
     /// Returns the ownership of `fields` to the field managers that had it before a command changed them. The record

@@ -29,7 +29,7 @@ pub(crate) use progress::{Progress, ProgressView, Step, StepCount};
 pub(crate) use record::{CronJobRecord, RunBy};
 pub(crate) use requests::{Client, DryRun, JSON_PATCH, MERGE_PATCH, RequestIdentity, collection};
 pub(crate) use scope::{CommandScope, Selection};
-pub(crate) use second_controller::{Suspect, is_created_by_built_in};
+pub(crate) use second_controller::{Suspect, is_created_by_built_in, is_created_by_other_controller};
 
 /// Receives the messages of a command as they occur.
 pub(crate) trait CommandReporter {

@@ -12,6 +12,7 @@ use crate::model::{Flavor, Job, WallTime};
 /// The built-in controller's names in `metadata.managedFields`. The name is that of the binary, and k3s and MicroK8s
 /// link kube-controller-manager into their own.
 const BUILT_IN_MANAGERS: [&str; 3] = ["kube-controller-manager", "k3s", "kubelite"];
+const VOLCANO_MANAGER: &str = "vc-controller-manager";
 
 /// Helm's arguments for running only adopted CronJobs. They keep the release's other values, and the alerts of the
 /// CronJobs that are not adopted.
@@ -60,9 +61,18 @@ impl<'a> Suspect<'a> {
 
 /// Whether the built-in controller has created `job`. As the Job controller it also writes the status of other Jobs.
 pub(crate) fn is_created_by_built_in(job: &Value) -> bool {
+    is_created_by(job, &BUILT_IN_MANAGERS)
+}
+
+/// Whether the built-in controller or Volcano's has created `job`, and not a user.
+pub(crate) fn is_created_by_other_controller(job: &Value) -> bool {
+    is_created_by_built_in(job) || is_created_by(job, &[VOLCANO_MANAGER])
+}
+
+fn is_created_by(job: &Value, managers: &[&str]) -> bool {
     job["metadata"]["managedFields"].as_array().into_iter().flatten().any(|entry| {
         let has_subresource = entry["subresource"].as_str().is_some_and(|name| !name.is_empty());
-        let is_built_in = BUILT_IN_MANAGERS.iter().any(|manager| entry["manager"] == *manager);
-        is_built_in && !has_subresource && entry["fieldsV1"]["f:spec"].is_object()
+        let is_named = managers.iter().any(|manager| entry["manager"] == *manager);
+        is_named && !has_subresource && entry["fieldsV1"]["f:spec"].is_object()
     })
 }

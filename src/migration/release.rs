@@ -6,7 +6,8 @@
 //! 2. Unmark the CronJob: remove the adoption label and restore `spec.startingDeadlineSeconds`.
 //! 3. Record the Jobs that a running controller has created in the meantime.
 //! 4. Remove the finalizers. Until then they keep the Jobs in existence, so that their names cannot be used again.
-//! 5. Restore the field managers, once the built-in controller has recorded any run that it starts.
+//! 5. Restore the field managers, once the built-in controller has recorded any run that it starts. Record a Job
+//!    that it has lost all the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,7 +25,7 @@ use super::{
     CONCURRENCY, Client, CommandReporter, CommandScope, CronJobRecord, DryRun, Installation, Purpose, Selection,
 };
 use crate::actions::{ChangedCronJob, ManagerRestoration};
-use crate::api::{status_patch, wire};
+use crate::api::wire;
 use crate::client::{FieldPath, Marks};
 use crate::model::{Adoption, MANAGED_LABEL, Uid};
 use crate::query::text;
@@ -130,10 +131,7 @@ impl Release<'_> {
         });
         let cleanups = stream::iter(released).map(|entry| self.clean_up(entry, &jobs)).buffer_unordered(CONCURRENCY);
         let released = client.progress.count_stream("Cleaning up CronJobs", cleanups).collect().await;
-        let fields = &[FieldPath::DEADLINE];
-        ManagerRestoration { client, report, command: "release", fields, default_zone: Zone::UTC }
-            .run(released)
-            .await?;
+        ManagerRestoration { client, report, command: "release", default_zone: Zone::UTC }.run(released).await?;
         let others = jobs.iter().filter(|(owner, _)| !selected.contains(owner)).flat_map(|(_, jobs)| jobs);
         let orphans = others.filter(|entry| entry.job.finalizer.is_some());
         for job in client.progress.count("Cleaning up Jobs", orphans) {
@@ -281,13 +279,7 @@ impl Release<'_> {
     /// Patches the CronJob's status so that it covers its `jobs`. Returns whether a patch was needed.
     async fn record(&self, entry: &mut CronJobRecord, jobs: &JobsByOwner) -> anyhow::Result<bool> {
         let Some(jobs) = jobs.get(&entry.uid) else { return Ok(false) };
-        let make_patch = |cronjob: &CronJobRecord| {
-            let status = recorded_status(cronjob, jobs);
-            let patch =
-                (status != cronjob.status).then(|| status_patch(&cronjob.status, &status, &cronjob.resource_version));
-            Ok(patch.map(|patch| serde_json::from_slice(&patch)).transpose()?)
-        };
-        entry.update(self.client, "/status", make_patch).await.context("cannot record its runs")
+        entry.update_status(self.client, |live| recorded_status(live, jobs)).await.context("cannot record its runs")
     }
 
     /// Warns about the annotations that the built-in controller will ignore, and about the variable that comes with
@@ -327,7 +319,8 @@ impl Release<'_> {
                 }
             }
         }
-        ChangedCronJob { cronjob: entry, jobs: own.iter().map(|entry| entry.job.job.clone()).collect() }
+        let jobs = own.iter().map(|entry| entry.job.job.clone()).collect();
+        ChangedCronJob { cronjob: entry, jobs, fields: vec![FieldPath::DEADLINE] }
     }
 
     /// Removes the run finalizer from a Job that belongs to none of the selected CronJobs, unless its CronJob still

@@ -17,8 +17,18 @@ pub(crate) struct Pause {
     /// The field manager that has set it.
     pub(crate) by: Option<Arc<str>>,
     pub(crate) reason: Option<Arc<str>>,
-    /// Whether `pause --all` or `pause -l` has suspended the CronJob. Only then does `resume` need no name.
+    /// Whether `pause --all` or `pause -l` has made it. Only then does `resume` need no name.
     pub(crate) is_by_selector: bool,
+    /// The shorter `pause-until` that such a pause has replaced, and that `resume` without a name restores.
+    pub(crate) lengthened: Option<Box<LengthenedPause>>,
+}
+
+/// The values of the annotation `pause-until` and of its note, as they were written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LengthenedPause {
+    pub(crate) until: Box<str>,
+    /// `None` unless the command `pause` had made the pause.
+    pub(crate) note: Option<Box<str>>,
 }
 
 impl Pause {

@@ -19,6 +19,11 @@ pub(crate) fn scheduled_run(cronjob: &CronJob, job: &Job) -> Option<WallTime> {
     (!is_too_early).then_some(scheduled)
 }
 
+/// The scheduled time of `job`, if it is a run of `cronjob` that is newer than `status.lastScheduleTime`.
+pub(crate) fn lost_run(cronjob: &CronJob, job: &Job) -> Option<WallTime> {
+    scheduled_run(cronjob, job).filter(|at| Some(*at) > cronjob.status.last_schedule_time)
+}
+
 /// Brings `active` and `lastScheduleTime` in line with `job`, which is the run of `scheduled`.
 pub(crate) fn record_run(status: &mut CronJobStatus, flavor: Flavor, job: &Job, scheduled: WallTime) {
     status.last_schedule_time = status.last_schedule_time.max(Some(scheduled));

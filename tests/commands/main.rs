@@ -14,6 +14,7 @@ mod kubeconfig;
 mod kubectl;
 mod load;
 mod manifests;
+mod moved_schedule;
 mod notifications;
 mod plugin;
 mod process;

@@ -9,9 +9,9 @@ use super::batch::{Batch, DoneLines, count};
 use super::change::{ChangeArgs, matching_snapshots};
 use super::session::Session;
 use super::when::{Direction, When};
-use crate::actions::{self, ManagerRestoration, PauseOptions, RESUMED_FIELDS, Resumption, Target};
+use crate::actions::{self, ManagerRestoration, PauseOptions, Resumption, Target};
 use crate::cli::connection::Targets;
-use crate::client::{CommandReporter, CronJobRecord, FieldPath, Selection};
+use crate::client::{CommandReporter, CronJobRecord, Selection};
 use crate::model::Pause;
 
 #[derive(Debug, Args)]
@@ -63,28 +63,20 @@ pub(super) async fn resume(ResumeArgs { targets, change }: ResumeArgs) -> anyhow
     let snapshots = matching_snapshots(&session, &selection).await?;
     let batch = Batch::new(&session, snapshots.len(), DoneLines::Hidden);
     let results = batch.run(snapshots, async |target| match selection {
-        Selection::Names(_) => actions::resume(target).await.map(Resumption::Complete),
+        Selection::Names(_) => actions::resume(target).await,
         _ => actions::resume_selected(target).await,
     });
-    let (mut complete, mut partial, mut left) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut all_changed, mut left) = (Vec::new(), Vec::new());
     for (snapshot, resumption) in results.await? {
-        match resumption {
-            Some(Resumption::Complete(changed)) => complete.push(changed),
-            Some(Resumption::Partial(changed)) => {
-                partial.push(changed);
-                left.push(snapshot.cronjob);
-            }
-            Some(Resumption::Left) => left.push(snapshot.cronjob),
-            None => {}
+        let Some(Resumption { changed, is_still_paused }) = resumption else { continue };
+        if is_still_paused {
+            left.push(snapshot.cronjob);
         }
+        all_changed.push(changed);
     }
     // This may have to wait, so all CronJobs are resumed first.
     let Session { client, report, as_of, .. } = &session;
-    for (changed, fields) in [(complete, &RESUMED_FIELDS[..]), (partial, &[FieldPath::SUSPEND])] {
-        ManagerRestoration { client, report, command: "resume", fields, default_zone: as_of.local }
-            .run(changed)
-            .await?;
-    }
+    ManagerRestoration { client, report, command: "resume", default_zone: as_of.local }.run(all_changed).await?;
     warn_of_remaining_pauses(&session, &left);
     report.finish()
 }
@@ -99,7 +91,7 @@ fn warn_of_remaining_pauses(session: &Session, cronjobs: &[Arc<CronJobRecord>]) 
         names.sort_unstable();
         let command = session.client.invocation.own(&format!("resume {} -n {namespace}{api_flag}", names.join(" ")));
         session.report.warning(format!(
-            "left paused: {} in {namespace}, because --all and -l end only the suspensions of pause --all or -l. To \
+            "left paused: {} in {namespace}, because --all and -l end only the pauses of pause --all or -l. To \
              end the other pauses too: {command}",
             count(names.len())
         ));

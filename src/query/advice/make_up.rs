@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::steps::Steps;
-use super::{Advisor, advise, suggest};
+use super::{Advisor, advise, suggest, suggest_kubectl};
 use crate::model::{Policy, WallTime};
-use crate::plan::{Budget, MAX_BACKFILL_RUNS, RequestKind, UserTime};
+use crate::plan::{Budget, MAX_BACKFILL_RUNS, PREFIX, RequestKind, UserTime};
 use crate::query::{Advice, Run, RunBy, RunOutcome, RunSource, text};
 
 /// What a run was meant to do. Runs with equal work are made up for once.
@@ -55,6 +55,8 @@ pub(super) enum DueRunAwaits {
     Nothing,
     Resume,
     Deletion,
+    /// A change of the CronJob, which makes another controller notice the run.
+    Change,
 }
 
 /// What a manual run would be rejected for, or would replace.
@@ -184,6 +186,8 @@ impl Advisor<'_> {
                 DueRunAwaits::Resume
             } else if is_blocked {
                 DueRunAwaits::Deletion
+            } else if self.analysis.run_before_edit().is_some() {
+                DueRunAwaits::Change
             } else {
                 DueRunAwaits::Nothing
             };
@@ -278,6 +282,10 @@ impl Advisor<'_> {
 
     /// The scheduled run that is due once the `steps` are taken.
     pub(super) fn due_run(&self, steps: &Steps<'_>) -> Option<WallTime> {
+        let is_suspended = self.analysis.cronjob.spec.suspend && !steps.resumes;
+        if !is_suspended && let Some(at) = self.analysis.run_before_edit() {
+            return Some(at);
+        }
         if self.analysis.has_other_times() {
             return None;
         }
@@ -286,9 +294,7 @@ impl Advisor<'_> {
         } else {
             self.analysis.plan.due_run()?
         };
-        // The status can lag behind the Jobs.
-        let has_started = self.analysis.scheduled().any(|run| run.job_name.is_some() && run.covers(at));
-        (!has_started).then_some(at)
+        (!self.analysis.has_job_for(at)).then_some(at)
     }
 
     pub(super) fn describe_make_up(&self, run: &Run, make_up: &MakeUp<'_>) -> Advice {
@@ -307,7 +313,7 @@ impl Advisor<'_> {
                 let time = text::time(run.last_time(), self.analysis.zone);
                 advise(format!("The request run.{id} will start a run for {time}."))
             }
-            MakeUp::Due(at, awaits) => advise(self.describe_due_run(at, awaits)),
+            MakeUp::Due(at, awaits) => self.for_due_run(at, awaits),
             MakeUp::NotYet(ref rival) => {
                 let rival = match rival {
                     Rival::Job(job) => format!("Job {job}"),
@@ -365,11 +371,12 @@ impl Advisor<'_> {
         sentence
     }
 
-    fn describe_due_run(&self, at: WallTime, awaits: DueRunAwaits) -> String {
+    fn for_due_run(&self, at: WallTime, awaits: DueRunAwaits) -> Advice {
         let start = match awaits {
             DueRunAwaits::Nothing => "once nothing holds it back",
             DueRunAwaits::Resume => "once the CronJob is resumed",
             DueRunAwaits::Deletion => "after the deletion",
+            DueRunAwaits::Change => "at the next change of the CronJob",
         };
         let time = text::time(at, self.analysis.zone);
         let mut sentence = format!("Start no other run. The one for {time} is due, and starts by itself {start}");
@@ -378,7 +385,12 @@ impl Advisor<'_> {
         {
             sentence += &format!(", if that is before {}", text::time(deadline, self.analysis.zone));
         }
-        sentence + "."
+        if !matches!(awaits, DueRunAwaits::Change) {
+            return advise(sentence + ".");
+        }
+        let annotate = self.kubectl("annotate cronjob", &self.analysis.cronjob.key.name);
+        let change = format!("{annotate} {PREFIX}ping={} --overwrite", self.analysis.now.timestamp());
+        suggest_kubectl(sentence + ". To start it now", change)
     }
 
     /// Only the user knows whether a later manual run had the same variables, so that one is merely mentioned.

@@ -80,7 +80,8 @@ impl CronJobSnapshot {
         let later =
             Vec::from_iter(pending_runs.clone().after_run(Some(first)).runs_between(first, pending_runs.passed()));
         let run = analysis.infer(pending_runs, first);
-        let is_held = run.outcome == RunOutcome::Waiting && run.reason.is_some();
+        let is_waiting = run.outcome == RunOutcome::Waiting && run.reason.is_some();
+        let is_held = is_waiting || analysis.at_capacity(as_of.now, as_of.now).is_some();
         Some(DueRuns { first, last: later.last().copied().unwrap_or(first), count: 1 + later.len(), is_held })
     }
 }

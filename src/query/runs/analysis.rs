@@ -188,6 +188,11 @@ impl<'a> Analysis<'a> {
         self.recorded.iter().filter(|run| run.request.is_none())
     }
 
+    /// Whether the scheduled run of `at` has or had a Job. The status can lag behind that.
+    pub(in crate::query) fn has_job_for(&self, at: WallTime) -> bool {
+        self.scheduled().any(|run| run.job_name.is_some() && run.covers(at))
+    }
+
     /// The runs whose Jobs have not ended, oldest first.
     pub(in crate::query) fn running(&self) -> impl Iterator<Item = &Run> {
         self.recorded.iter().rev().filter(|run| run.outcome == RunOutcome::Running)

@@ -11,6 +11,7 @@ pub(super) mod forecast;
 pub(super) mod inferred;
 pub(crate) mod job_queue;
 pub(super) mod links;
+mod moved;
 pub(super) mod neighbours;
 pub(super) mod outstanding;
 pub(super) mod past;

@@ -33,7 +33,7 @@ fn includes(times: &Times, local: Zone, at: WallTime) -> bool {
 
 impl CronJobRecord {
     /// Whether it has `spec.timeZone`, or `TZ` or `CRON_TZ` in its schedule.
-    pub(in crate::query) fn names_time_zone(&self) -> bool {
+    pub(crate) fn names_time_zone(&self) -> bool {
         self.spec.time_zone.is_some() || self.spec.schedule.contains("TZ")
     }
 
@@ -66,20 +66,20 @@ impl CronJobRecord {
     /// offsets that would explain the run. If none does, any offset is possible.
     pub(crate) fn possible_zones(&self, local: Zone) -> Vec<Zone> {
         let mut zones = vec![local];
-        if let Some(last_run) = self.status.last_schedule_time
-            && self.zone_obstacle(local).is_some()
-        {
-            let cronjob = self.without_policy();
-            let explains = |zone: &Zone| times_of(&cronjob, *zone).is_ok_and(|times| includes(&times, *zone, last_run));
-            let offsets = OFFSETS_S.step_by(OFFSET_STEP_S).map(Zone::fixed);
-            let explaining = Vec::from_iter(offsets.clone().filter(explains));
-            if explaining.is_empty() {
-                zones.extend(offsets);
-            } else {
-                zones.extend(explaining);
-            }
+        if self.zone_obstacle(local).is_some() {
+            zones.extend(self.offsets_that_fit());
         }
         zones
+    }
+
+    /// The offsets at which the last run is on the schedule. If there is none, any offset is possible.
+    pub(crate) fn offsets_that_fit(&self) -> Vec<Zone> {
+        let all = Vec::from_iter(OFFSETS_S.step_by(OFFSET_STEP_S).map(Zone::fixed));
+        let Some(last_run) = self.status.last_schedule_time else { return all };
+        let cronjob = self.without_policy();
+        let explains = |zone: &Zone| times_of(&cronjob, *zone).is_ok_and(|times| includes(&times, *zone, last_run));
+        let explaining = Vec::from_iter(all.iter().copied().filter(explains));
+        if explaining.is_empty() { all } else { explaining }
     }
 
     /// Whether the run history shows an edit of the schedule since `last_run`. The time of a field manager shows none,

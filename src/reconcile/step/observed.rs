@@ -23,7 +23,7 @@ use crate::plan::CronJobObject;
 use crate::reconcile::journal::Journal;
 use crate::reconcile::memory::Memory;
 use crate::reconcile::request::{CronJobValidity, ReconcileRequest, ReconcileResponse};
-use crate::reconcile::unrecorded::{record_run, scheduled_run};
+use crate::reconcile::unrecorded::{lost_run, record_run, scheduled_run};
 
 /// How far ahead the gate predicts the other controller's writes. A write of ours that takes longer is cancelled.
 pub(super) const HORIZON: TimeDelta = TimeDelta::seconds(10);
@@ -178,7 +178,7 @@ fn lost_job(inputs: &Inputs<'_>, memory: &mut Memory, outputs: &mut Outputs) -> 
 /// `job`.
 fn record_lost(inputs: &Inputs<'_>, job: &Job) -> Option<ReconcileRequest> {
     let mut status = inputs.base.status.clone();
-    let at = scheduled_run(&inputs.base, job).filter(|at| Some(*at) > status.last_schedule_time)?;
+    let at = lost_run(&inputs.base, job)?;
     record_run(&mut status, inputs.profile.flavor, job, at);
     Some(ReconcileRequest::PatchStatus { base: inputs.base.cronjob.clone(), status, history: None })
 }

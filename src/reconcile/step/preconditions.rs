@@ -13,7 +13,7 @@ use super::phase::{Flow, PhaseContext, Stop};
 use super::problems::report_problems;
 use super::skips::{first_unsettled, skip_replaced_schedule};
 use super::status::StatusDraft;
-use crate::model::{EventType, InvalidReason, Reason, timestamp};
+use crate::model::{EventType, InvalidReason, Reason, masked, timestamp};
 use crate::plan::{InvalidSchedule, PendingRuns, RunHold};
 use crate::reconcile::call::{Retry, StepError};
 use crate::reconcile::ledger::Observation;
@@ -77,24 +77,25 @@ fn record_vanished_run(cx: &mut PhaseContext<'_, '_>) {
 
 /// Emits the Warning for an invalid time zone or schedule (rules `bad-schedule-speaks` and `no-parser-panic`).
 fn report_invalid(inputs: &Inputs<'_>, outputs: &mut Outputs, invalid: InvalidSchedule) -> Stop {
+    let cause = invalid.cause();
     match invalid {
-        InvalidSchedule::Zone { name, source } => {
-            let (reason, message) = (inputs.profile.texts.bad_zone)(&name, &source.to_string());
+        InvalidSchedule::Zone { name, .. } => {
+            let (reason, message) = (inputs.profile.texts.bad_zone)(&masked(name), &cause);
             outputs.emit(EventType::Warning, reason, message);
-            on_bad_input(inputs, outputs, CronJobValidity::Invalid(InvalidReason::TimeZone), source.to_string())
+            on_bad_input(inputs, outputs, CronJobValidity::Invalid(InvalidReason::TimeZone), cause)
         }
-        InvalidSchedule::Schedule { text, source } => {
+        InvalidSchedule::Schedule { text, .. } => {
             report_zone_in_schedule(inputs, outputs);
-            let message = format!("unparseable schedule: {} : {source}", quote(&text));
+            let message = format!("unparseable schedule: {} : {cause}", quote(&masked(text)));
             outputs.emit(EventType::Warning, "UnparseableSchedule", message);
-            on_bad_input(inputs, outputs, CronJobValidity::Invalid(InvalidReason::Schedule), source.to_string())
+            on_bad_input(inputs, outputs, CronJobValidity::Invalid(InvalidReason::Schedule), cause)
         }
     }
 }
 
 fn report_zone_in_schedule(inputs: &Inputs<'_>, outputs: &mut Outputs) {
     if inputs.base.spec.schedule.contains("TZ") {
-        let message = (inputs.profile.texts.unsupported_schedule)(&inputs.base.spec.schedule);
+        let message = (inputs.profile.texts.unsupported_schedule)(&masked(&inputs.base.spec.schedule));
         outputs.emit(EventType::Warning, "UnsupportedSchedule", message);
     }
 }

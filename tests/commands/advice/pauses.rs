@@ -86,6 +86,37 @@ async fn resuming_all_ends_only_the_suspensions_of_a_freeze() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn resuming_all_ends_a_freeze_with_an_end_and_restores_the_pauses_that_it_has_lengthened() {
+    const UNTIL: &str = "cronjob-controller.dev/pause-until";
+    let names = ["by-git", "frozen", "longer", "named-later", "shorter", "suspended-later"];
+    let mut user = start(&names).await;
+    user.cluster.patch_cronjob("by-git", json!({"metadata": {"annotations": {UNTIL: "2026-03-02T09:00"}}})).await;
+    for arguments in [
+        "longer --until 9h",
+        "shorter --until 2h --reason own",
+        "--all --until 4h --reason freeze",
+        "--all --until 5h",
+        "named-later --until 3h",
+        "suspended-later",
+    ] {
+        user.expect(0, &format!("pause {arguments}")).await;
+    }
+    let output = user.expect(0, "resume --all").await;
+    let rest = "resume by-git longer named-later shorter suspended-later -n default";
+    assert_shows(&output, &["default/frozen resumed", "left paused: 5 CronJobs", rest]);
+    let until =
+        |name| user.cluster.cronjob(name)["metadata"]["annotations"][UNTIL].as_str().map(|it| it[11..13].to_owned());
+    assert_eq!(names.map(until).map(Option::unwrap_or_default), ["09", "", "17", "11", "10", ""]);
+    assert_eq!(user.cluster.cronjob("suspended-later")["spec"]["suspend"], true);
+    assert_eq!(pause_of(&mut user, "shorter").await["reason"], "own");
+    assert_eq!(pause_of(&mut user, "by-git").await["reason"], Value::Null);
+
+    // The restored pauses are not those of a freeze.
+    assert_shows(&user.expect(0, "resume --all").await, &["left paused: 5 CronJobs"]);
+    user.cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn doctor_lists_the_suspensions_that_are_older_than_a_week() {
     let mut user = start(&["old", "recent"]).await;
     user.cluster.stop_scheduling().await;

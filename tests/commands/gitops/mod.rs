@@ -3,6 +3,7 @@
 
 mod due_runs;
 mod installation;
+mod lost_jobs;
 mod owners;
 mod resume;
 

@@ -91,6 +91,19 @@ async fn a_pause_until_that_a_user_has_set_ends_without_a_warning() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a control plane"]
+async fn the_end_of_a_freeze_returns_a_lengthened_pause_to_its_tool() {
+    const HELM: &str = "apply --server-side --field-manager=helm";
+    let plane = plane_with_controller().await;
+    recreate(&plane, HELM, &paused_manifest_of(HELM, FUTURE));
+    plane.command(0, "pause --all --until 2099-06-01");
+    assert_warns(&plane, "resume --all", &["left paused: 1 CronJob"]);
+    assert_eq!(plane.json("get cronjob task")["metadata"]["annotations"][PAUSE_UNTIL], FUTURE);
+    // This conflicts unless Helm owns the annotation again.
+    plane.send(HELM, &paused_manifest_of(HELM, "2099-02-01T00:00:00Z"));
+}
+
 /// A proxy for the API server that plays a fast CronJob controller. After each patch, and before the response, it
 /// records the run for `due` as started.
 async fn start_run_after_patch(State((client, due)): State<(kube::Client, String)>, incoming: Request) -> Response {
