@@ -94,8 +94,8 @@ pub(crate) struct JobProgress {
 
 const BY_POLICY: &str = "PodFailurePolicy";
 
-/// The `reason` of a Job's condition or event, without the name or index of a rule, as in `PodFailurePolicy_Fatal`.
-/// The feature gate `PodFailurePolicyName` adds that.
+/// The `reason` of a Job's condition or event, without the name or index of a rule, as in `PodFailurePolicy_fatal`.
+/// KEP-4443 proposes that form. Kubernetes 1.38 has the name only at the end of the message.
 pub(crate) fn without_rule_name(reason: &str) -> &str {
     match reason.split_once('_') {
         Some((BY_POLICY, _rule)) => BY_POLICY,

@@ -122,10 +122,11 @@ fn an_index_that_has_recovered_is_not_the_cause() {
 fn a_reason_with_the_name_or_index_of_a_rule_leads_to_the_same_pod() {
     let first = indexed(0, 0, pod("Failed", ended(137, "OOMKilled", 3)));
     let pods = [first, indexed(1, 0, pod("Failed", ended(5, "Error", 200)))];
-    for reason in ["PodFailurePolicy_Fatal", "PodFailurePolicy_0"] {
+    for reason in ["PodFailurePolicy", "PodFailurePolicy_fatal", "PodFailurePolicy_0"] {
         let mut job = job(Some(reason));
-        job.progress.as_mut().unwrap().condition.as_mut().unwrap().1 =
-            ClusterText::own_words("Container main for pod /p-1-0 failed");
+        job.progress.as_mut().unwrap().condition.as_mut().unwrap().1 = ClusterText::own_words(
+            "Container main for pod /p-1-0 failed with exit code 5 matching FailJob rule at index 0 (fatal)",
+        );
         let cause = cause(&job, &each(&pods));
         assert_eq!(cause.to_string(), "Container main exited with code 5 (index 1)");
         assert_eq!(cause.job_reason.as_deref(), Some(reason));

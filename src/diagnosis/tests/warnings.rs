@@ -86,6 +86,6 @@ fn a_failed_pull_names_its_image_once_and_keeps_the_reason() {
 
 #[test]
 fn the_event_of_a_named_rule_only_repeats_the_state_of_its_job() {
-    assert!(warning("Job", "PodFailurePolicy_Fatal", "Container main failed", 1).repeats_job_state());
+    assert!(warning("Job", "PodFailurePolicy_fatal", "Container main failed", 1).repeats_job_state());
     assert!(!warning("Job", "SchedulingDependencyNotFound", "Workload n/w not found", 1).repeats_job_state());
 }

@@ -68,7 +68,7 @@ async fn a_job_that_only_the_job_controller_cannot_decode_still_holds_back_its_c
 
 #[tokio::test(start_paused = true)]
 async fn a_template_with_a_field_that_is_not_implemented_is_left_to_the_built_in_controller() {
-    let rule = json!({"name": "Fatal", "action": "FailJob", "onExitCodes": {"operator": "In", "values": [3]}});
+    let rule = json!({"name": "fatal", "action": "FailJob", "onExitCodes": {"operator": "In", "values": [3]}});
     let insists = json!({"cronjob-controller.dev/job-controller": "cronjob-controller"});
     for template in [
         json!({"spec": {"scheduling": {"policy": {"gang": {}}}}}),

@@ -199,7 +199,7 @@ fn calendars_are_checked_and_applied() {
 
 #[test]
 fn the_fields_of_kubernetes_1_38_and_a_namespaced_queue_of_volcano_are_accepted() {
-    let rule = "{name: Fatal, action: FailJob, onExitCodes: {operator: In, values: [3]}}";
+    let rule = "{name: fatal, action: FailJob, onExitCodes: {operator: In, values: [3]}}";
     expect(&[
         (with("template", &format!("podFailurePolicy: {{rules: [{rule}]}}")), "", ""),
         (with("containers", "podNetwork: None"), "", ""),

@@ -214,7 +214,7 @@ fn failures() -> Vec<Case> {
 fn policies() -> Vec<Case> {
     let by_code = |action: &str| json!([{ "action": action, "onExitCodes": { "operator": "In", "values": [7] } }]);
     let mut named = by_code("FailJob");
-    named[0]["name"] = "BadInput".into();
+    named[0]["name"] = "bad-input".into();
     let disrupted =
         json!([{ "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] }]);
     let failure = |rules: Value| json!({ "podFailurePolicy": { "rules": rules } });
