@@ -117,3 +117,22 @@ async fn output_that_was_stored_without_a_pattern_is_masked_once_the_pattern_is_
     assert_eq!(scene.stored_output().last(), Some(&format!("licence ***\n{ERROR}")));
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_invalid_value_is_masked_by_the_rules_and_the_patterns_in_events_and_notifications() {
+    for value in ["password=made-up-1", "licence made-up-4"] {
+        let cronjob = annotated(BATCH.cronjob(DAILY, "5s", json!({})), "pause-until", value);
+        let mut scene = Scene::idle(Mode::Adopted, BATCH, cronjob).await;
+        let mut config = config(&TYPES);
+        config["mask"] = json!(["made-up-4"]);
+        scene.restart(config).await;
+        scene.until("08:03:00").await;
+
+        let events = scene.world.request(Method::GET, "/api/v1/events", &Value::Null).await.unwrap().to_string();
+        assert!(events.contains("InvalidAnnotation") && !events.contains("made-up"), "{events}");
+        assert!(scene.receivers_of("pause-until").contains(&"slack"));
+        assert_eq!(scene.receivers_of("made-up"), [""; 0]);
+        assert!(!scene.stores("made-up"), "{}", scene.api.history(&scene.world));
+        scene.end().await;
+    }
+}
