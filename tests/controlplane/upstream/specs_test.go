@@ -21,12 +21,8 @@ const focus = `\[sig-apps\] (Job|CronJob|TTLAfterFinished) `
 
 // The specs that do not run, each by a part of its name, with the reason.
 var leftOut = map[string]string{
-	"should compile a Workload and PodGroup for a gang-scheduled Job": needsWorkloadWithJob,
-	"should create Workload and PodGroup for gang-eligible Job":       needsWorkloadWithJob,
-	"should propagate an elastic gang minCount change":                needsWorkloadWithJob,
+	"[FeatureGate:WorkloadWithJob]": "the gate is off by default, and this controller does not implement it",
 }
-
-const needsWorkloadWithJob = "the feature gate WorkloadWithJob is off by default, and this controller does not implement it"
 
 var expected = flag.Int("specs", 0, "how many specs must run and pass")
 
