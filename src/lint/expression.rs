@@ -6,7 +6,7 @@ use chrono::Month;
 use super::finding::{Check, annotation_field, quoted};
 use super::suggest::nearest;
 use super::{LintFinding, LintRule, Severity};
-use crate::model::masked;
+use crate::model::masked_error;
 use crate::plan::{CronJobObject, Expressions, PREFIX, schedule_fix};
 use crate::schedule::{STAR, Schedule, Zone};
 
@@ -60,7 +60,7 @@ pub(super) fn check(check: &mut Check<'_>, cronjob: &CronJobObject) {
         check.report(
             LintRule::InvalidSchedule,
             SCHEDULE,
-            format!("{} is not valid: {}", quoted(schedule), masked(error)),
+            format!("{} is not valid: {}", quoted(schedule), masked_error(schedule, error)),
             fix,
         );
     }

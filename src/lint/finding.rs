@@ -143,6 +143,7 @@ impl<'a> Check<'a> {
                 && let Err(mistake) = LintRule::to_ignore(id)
             {
                 unknown += 1;
+                let mistake = mistake.masked_as_part_of(text);
                 check.report(LintRule::UnknownId, &field, mistake.message, mistake.fix);
             }
         }

@@ -12,3 +12,14 @@ pub(crate) fn quoted(value: &str, longest: usize) -> String {
 pub(crate) fn masked(error: impl ToString) -> String {
     ClusterText::received_whole(&error.to_string()).to_string()
 }
+
+/// Whether masking would change `value`. No message may then quote a part of it, because a secret is recognized by what
+/// surrounds it.
+pub(crate) fn has_secret(value: &str) -> bool {
+    *ClusterText::received(value, value.len()) != *value
+}
+
+/// The `error` of a parser that may quote any part of `value`, masked.
+pub(crate) fn masked_error(value: &str, error: impl ToString) -> String {
+    if has_secret(value) { "it seems to hold a secret, so the details are left out".to_owned() } else { masked(error) }
+}

@@ -65,6 +65,14 @@ impl Mistake {
         Self::new(format!("{} is not valid", quoted(value)), format!("write {expected}"))
     }
 
+    /// Makes a mistake that may quote any part of `value` safe to show.
+    pub(crate) fn masked_as_part_of(self, value: &str) -> Self {
+        if !model::has_secret(value) {
+            return self;
+        }
+        Self::new(format!("{} is not valid", quoted(value)), self.fix)
+    }
+
     /// Attributes the mistake to the annotation with the full key `key`.
     pub(crate) fn of(self, key: &str, kind: ProblemKind) -> PolicyProblem {
         PolicyProblem { key: key.into(), kind, mistake: self }

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 
 use super::{CronJobObject, NEEDS_ADOPTION, PREFIX, Times, quoted, stable_hash};
-use crate::model::{CronJobSpec, masked};
+use crate::model::{CronJobSpec, masked_error};
 use crate::schedule::{Hint, ParseError, Schedule, Zone, ZoneError};
 
 /// Why a CronJob has no scheduled times. Each `source` displays the same message as the upstream controllers.
@@ -29,8 +29,8 @@ impl InvalidSchedule {
     /// The upstream controllers' message, masked.
     pub(crate) fn cause(&self) -> String {
         match self {
-            Self::Schedule { source, .. } => masked(source),
-            Self::Zone { source, .. } => masked(source),
+            Self::Schedule { text, source } => masked_error(text, source),
+            Self::Zone { name, source } => masked_error(name, source),
         }
     }
 }

@@ -120,7 +120,12 @@ impl Annotation {
         if self.kind.has_length_limit() && input.value.len() > MAX_VALUE_BYTES {
             return Err(too_long(self.too_long_fix));
         }
-        let warnings = (self.parse)(draft, input)?;
+        let value = input.value;
+        let warnings = (self.parse)(draft, input).map_err(|mistake| match self.kind {
+            // Its variables may be secrets that no rule recognizes, so its parser quotes none of them.
+            AnnotationKind::Request => mistake,
+            _ => mistake.masked_as_part_of(value),
+        })?;
         draft.policy.is_set |= self.kind.marks_policy_as_set();
         Ok(warnings)
     }

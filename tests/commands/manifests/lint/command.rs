@@ -33,7 +33,7 @@ fn findings_are_silenced_by_known_ids_only() {
 #[test]
 fn every_format_has_the_whole_finding_and_keeps_text_as_text() {
     let files = [("a,b", &*with("schedule", r#""%\e\n::x": 1"#))];
-    let message = "unknown field; the API server rejects or drops it";
+    let message = "unknown field; API servers up to Kubernetes 1.38 reject or drop it, and this version of lint knows no newer ones";
     let expected = json!({
         "source": {"type": "files", "files": 1, "stdin": false},
         "summary": {"cronjobs": 1, "patches": 0, "calendars": 0, "errors": 1, "warnings": 0, "notes": 0, "ignored": 0},

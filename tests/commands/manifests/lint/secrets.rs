@@ -72,7 +72,7 @@ fn lint_and_next_mask_every_value_that_they_quote() {
     let mut leaks = Vec::new();
     for value in VALUES {
         let manifests = manifests_with(value);
-        for (command, code) in [("lint -o yaml --fail-on never a", 0), ("next -f a", 1)] {
+        for (command, code) in [("lint -o yaml --fail-on never a", 0), ("next -f a", 2)] {
             let output = check(command, &[("a", &manifests)], code, &["***"]);
             let lines = output.lines().filter(|line| line.contains("made-up"));
             leaks.extend(lines.map(|line| format!("{command}: {line}")));
