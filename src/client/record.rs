@@ -31,8 +31,6 @@ pub(crate) struct CronJobRecord {
     pub(crate) suspended_at: Option<WallTime>,
     /// When a manager of any field of the spec last wrote.
     pub(crate) spec_written_at: Option<WallTime>,
-    /// When a manager of `spec.schedule` last wrote, which need not have changed that field.
-    pub(crate) schedule_written_at: Option<WallTime>,
     /// Whether the other API may have a CronJob of this name, so that a command must say which one it means.
     pub(crate) may_have_namesake: bool,
     /// When our controller last wrote to the CronJob.
@@ -94,21 +92,11 @@ impl CronJobRecord {
         let controller = controller(&object, &managers);
         let written_by_us =
             managers.iter().filter(|entry| entry.manager == FIELD_MANAGER).filter_map(|entry| entry.time).max();
-        let last_write_of = |field: &str| {
-            let owners = managers.iter().filter(|entry| entry.fields_v1.get().contains(field));
-            owners.filter_map(|entry| entry.time).max()
-        };
-        let (spec_written_at, schedule_written_at) = (last_write_of(r#""f:spec""#), last_write_of(r#""f:schedule""#));
+        let spec_managers = managers.iter().filter(|entry| entry.fields_v1.get().contains(r#""f:spec""#));
+        let spec_written_at = spec_managers.filter_map(|entry| entry.time).max();
         let suspension = object.pause.as_deref().filter(|_| object.spec.suspend).cloned().unwrap_or_default();
         let (suspended_at, suspended_by) = (suspension.since, suspension.by.as_deref().map(str::to_owned));
-        Ok(Self {
-            suspended_by,
-            suspended_at,
-            spec_written_at,
-            schedule_written_at,
-            written_by_us,
-            ..Self::of(flavor, object, controller)
-        })
+        Ok(Self { suspended_by, suspended_at, spec_written_at, written_by_us, ..Self::of(flavor, object, controller) })
     }
 
     /// A record without any information from `managedFields`, for a CronJob whose controller is already known.
@@ -120,7 +108,6 @@ impl CronJobRecord {
             suspended_by: None,
             suspended_at: None,
             spec_written_at: None,
-            schedule_written_at: None,
             may_have_namesake: false,
             written_by_us: None,
             text: None,

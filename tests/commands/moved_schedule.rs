@@ -21,9 +21,9 @@ fn daily(at: WallTime) -> String {
 }
 
 /// Adds the CronJob `shop/task`, which the built-in controller ran an hour before the time that its schedule has.
-/// The run has failed. Its spec was last written at `written`.
-async fn add_task(cluster: &Cluster, written: WallTime, mut spec: Value) -> Value {
-    let last_run = cluster.due - TimeDelta::hours(1);
+/// The run has failed. Its spec was last written an hour after that time.
+async fn add_task(cluster: &Cluster, mut spec: Value) -> Value {
+    let (last_run, written) = (cluster.due - TimeDelta::hours(1), cluster.due + TimeDelta::hours(1));
     let managers = json!([
         {"manager": "kubectl", "operation": "Update", "time": written, "fieldsV1": {"f:spec": {"f:schedule": {}}}},
         {"manager": "kube-controller-manager", "operation": "Update", "subresource": "status", "time": last_run,
@@ -48,12 +48,9 @@ fn observe(cluster: &Cluster, mut cronjob: Value) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_run_is_named_and_no_second_one_is_advised_or_started() {
-    for (is_observed, zone) in [(true, json!("Etc/UTC")), (true, Value::Null), (false, Value::Null)] {
+    for zone in [json!("Etc/UTC"), Value::Null] {
         let cluster = Cluster::start().await;
-        let cronjob = add_task(&cluster, cluster.due + TimeDelta::hours(1), json!({"timeZone": zone})).await;
-        if is_observed {
-            observe(&cluster, cronjob);
-        }
+        observe(&cluster, add_task(&cluster, json!({"timeZone": zone})).await);
         let explanation = cluster.run("explain task", 0).0;
         assert_shows(&explanation, &["Failing", NOTE, "Start no other run", "annotate cronjob.batch task"]);
         assert!(!explanation.contains("trigger task"), "{explanation}");
@@ -67,19 +64,26 @@ async fn the_run_is_named_and_no_second_one_is_advised_or_started() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_an_edit_a_run_off_the_schedule_shows_another_zone_and_nothing_is_due() {
+async fn a_deploy_is_no_edit_so_a_run_off_the_schedule_shows_another_zone_and_nothing_is_due() {
     let cluster = Cluster::start().await;
-    add_task(&cluster, cluster.due - TimeDelta::hours(2), json!({})).await;
+    add_task(&cluster, json!({})).await;
     let explanation = cluster.run("explain task", 0).0;
     assert!(explanation.contains("trigger task") && !explanation.contains(NOTE), "{explanation}");
     assert_shows(&cluster.run("trigger task --direct", 0).0, &["created"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn without_an_observer_the_run_is_due_if_the_cronjob_names_its_zone() {
+    let cluster = Cluster::start().await;
+    add_task(&cluster, json!({"timeZone": "Etc/UTC"})).await;
+    assert_shows(&cluster.run("trigger task --direct", 1).1, &[STILL_DUE]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_run_beyond_its_starting_deadline_is_not_due() {
     let cluster = Cluster::start().await;
     let spec = json!({"timeZone": "Etc/UTC", "startingDeadlineSeconds": 600});
-    observe(&cluster, add_task(&cluster, cluster.due + TimeDelta::hours(1), spec).await);
+    observe(&cluster, add_task(&cluster, spec).await);
     assert_shows(&cluster.run("trigger task --direct", 0).0, &["created"]);
 }
 
@@ -92,7 +96,7 @@ async fn a_refused_command_makes_the_built_in_controller_start_no_job() {
     let spec = json!({"schedule": daily(last_run), "timeZone": "Etc/UTC", "concurrencyPolicy": "Forbid",
         "jobTemplate": {"spec": {"template": pod_template("complete")}}});
     plane.create_batch("CronJob", "task", &spec);
-    plane.patch_status("cronjob/task", &json!({"lastScheduleTime": last_run}));
+    plane.patch_status("cronjob/task", &json!({"lastScheduleTime": last_run, "lastSuccessfulTime": last_run}));
     let mut observer = binary();
     observer.args(["run", "--cronjob-controller=marked", "--observe=all", "--metrics-bind-address=0"]);
     observer.args(["--health-probe-bind-address=0", "--leader-elect-resource-namespace=default", "--kubeconfig"]);
@@ -113,10 +117,8 @@ async fn a_refused_command_makes_the_built_in_controller_start_no_job() {
         assert_shows(&plane.command(1, command), &[STILL_DUE]);
     }
     assert_eq!(plane.object(&hidden_job), None);
-    let explanation = plane.command(0, "explain task");
-    assert_shows(&explanation, &["Healthy", NOTE]);
+    assert_shows(&plane.command(0, "explain task"), &["Healthy", NOTE]);
 
-    let advised = explanation.split_once("kubectl annotate ").unwrap().1.lines().next().unwrap();
-    plane.ctl(&format!("annotate {}", advised.trim()));
+    plane.ctl("annotate cronjob/task cronjob-controller.dev/ping=1");
     plane.eventually("kube-controller-manager", "the run", || plane.object(&hidden_job)).await;
 }

@@ -1,6 +1,6 @@
-//! Finds the run that an edit of the schedule has made due, in a CronJob that another controller runs.
+//! Finds the run that an edit of the schedule has made due, in an observed CronJob.
 //!
-//! That controller has no cutoff, so it starts the newest past time of the new schedule. The edit itself only sets its
+//! Its controller has no cutoff, so it starts the newest past time of the new schedule. The edit itself only sets its
 //! timer, and the run starts with its next reconcile. Until then the health leaves the run out, because nothing is
 //! overdue. But a command's write to the CronJob, or a Job that the command creates, causes that reconcile.
 
@@ -32,30 +32,22 @@ impl Analysis<'_> {
         if self.snapshot.cronjob.controller != RunBy::Other || self.snapshot.has_zero_deadline() {
             return None;
         }
-        let edited_at = self.latest_possible_edit()?;
+        // A controller in another zone has other times, so which of them has passed is unknown.
+        let edited_at = self.history().edited_at().filter(|_| !self.has_other_times())?;
         let without_history = CronJobObject::plain(self.cronjob.cronjob.clone()).resumed();
         let at = Plan::of(Arc::new(without_history), None, self.local, self.now).due_run()?;
         (at <= edited_at && !self.has_job_for(at)).then_some(at)
     }
 
-    fn latest_possible_edit(&self) -> Option<WallTime> {
-        // Without an observer, a last run that is off the schedule is the only sign of an edit.
-        if !self.snapshot.is_observed() && self.has_other_times() {
-            return self.snapshot.cronjob.schedule_written_at;
-        }
-        self.history().edited_at()
-    }
-
     pub(in crate::query) fn note_on_run_before_edit(&self) -> Option<String> {
         let time = text::time(self.run_before_edit()?, self.zone);
-        let subject = if self.has_other_times() { "Unless the time zone is another, the run" } else { "The run" };
         let start = if self.cronjob.spec.suspend {
             "once the CronJob is resumed"
         } else {
             "at the next change of the CronJob or of its Jobs, or at the next time of the former schedule"
         };
         Some(format!(
-            "{subject} for {time} is due, although the schedule was edited after that time. The cluster's CronJob \
+            "The run for {time} is due, although the schedule was edited after that time. The cluster's CronJob \
              controller starts it {start}."
         ))
     }
