@@ -93,13 +93,14 @@ impl Outbox {
         }
     }
 
-    /// Whether a rejected `notification` is dropped for the sake of a later alert of its CronJob. A firewall responds
-    /// with 403 to a text that it dislikes, and would otherwise hold up those alerts for a day.
+    /// Whether a rejected `notification` is dropped for the sake of a later alert of its CronJob. Unless `status` is
+    /// about the URL or the token, a firewall may have rejected this one text, which would hold up those alerts for a day.
     fn must_yield(&self, notification: &Notification, status: u16) -> bool {
         let holds_up_alert = |queued: &Notification, later: Kinds| {
             queued.key == notification.key && later.iter().any(|kind| !kind.is_routine())
         };
-        status == 403 && !self.queue.outdated_of(notification, holds_up_alert).is_empty()
+        let is_about_url_or_token = matches!(status, ..400 | 401 | 404 | 405 | 407 | 410);
+        !is_about_url_or_token && !self.queue.outdated_of(notification, holds_up_alert).is_empty()
     }
 
     /// Updates the queue depth gauge and returns its value.

@@ -69,14 +69,16 @@ async fn the_other_receivers_get_what_they_have_rejected_once_they_work_again() 
 
 #[tokio::test(start_paused = true)]
 async fn an_event_that_a_firewall_forbids_holds_up_no_later_alert_of_its_cronjob() {
-    let rig = Rig::new(receivers(&["cloudevents"]));
-    rig.reply(|request| status(if request.body.contains("report-1") { 403 } else { 200 }));
-    rig.send("shop/report", 1, Failed);
-    sleep_secs(600).await;
-    assert_eq!(rig.counts("cloudevents"), [0, 0, 1]);
-    rig.send("shop/report", 2, Recovered);
-    sleep_secs(65).await;
-    assert_eq!(rig.counts("cloudevents"), [1, 1, 0]);
+    for code in [403, 406, 418, 451] {
+        let rig = Rig::new(receivers(&["cloudevents"]));
+        rig.reply(move |request| status(if request.body.contains("report-1") { code } else { 200 }));
+        rig.send("shop/report", 1, Failed);
+        sleep_secs(600).await;
+        assert_eq!(rig.counts("cloudevents"), [0, 0, 1], "{code}");
+        rig.send("shop/report", 2, Recovered);
+        sleep_secs(65).await;
+        assert_eq!(rig.counts("cloudevents"), [1, 1, 0], "{code}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
