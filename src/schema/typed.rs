@@ -135,7 +135,15 @@ impl<'de> Deserializer<'de> for Node<'_, 'de> {
     }
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if self.value.is_null() { visitor.visit_str("") } else { self.deserialize_any(visitor) }
+        match self.value {
+            Value::Null => visitor.visit_str(""),
+            Value::Number(_) => {
+                // The visitor's error would quote the number, which may be a password.
+                let error = de::Error::invalid_type(de::Unexpected::Other("number"), &visitor);
+                self.deserialize_any(visitor).map_err(|_| error)
+            }
+            _ => self.deserialize_any(visitor),
+        }
     }
 
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {

@@ -159,7 +159,7 @@ async fn a_selector_leaves_out_reused_variables_and_names_the_command() {
 
 #[tokio::test(start_paused = true)]
 async fn the_variables_of_a_malformed_request_are_quoted_nowhere() {
-    for value in ["now DB_PASSWORD=made-up", "now PARTNER=made-up", "2026-01-01..2026-01-02 PARTNER=made-up"] {
+    for value in ["now PARTNER=made-up", "now PARTNER: made-up", r#"2026-01-01..2026-01-02 ["PIN","made-up"]"#] {
         let mut user = with_daily_cronjob().await;
         let annotations = serde_json::json!({"cronjob-controller.dev/run.a": value});
         user.cluster.patch(serde_json::json!({"metadata": {"annotations": annotations}})).await;

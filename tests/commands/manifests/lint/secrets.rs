@@ -94,3 +94,13 @@ fn a_secret_at_the_cut_of_a_long_value_is_masked_and_other_values_stay() {
         assert!(!output.contains("made"), "{output}");
     }
 }
+
+#[test]
+fn a_number_in_place_of_a_string_is_not_quoted() {
+    let mut cronjob = cronjobs()[0].clone();
+    let container = &mut cronjob["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0];
+    container["env"] = json!([{"name": "DB_PASSWORD", "value": 87_654_321}]);
+    container["command"] = json!(["login", "--pin", 87_654_321]);
+    let output = check("lint a", &[("a", &cronjob.to_string())], 1, &["env[0].value", "put the value in quotes"]);
+    assert!(!output.contains("87654321"), "{output}");
+}
