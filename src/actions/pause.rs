@@ -218,11 +218,19 @@ pub(crate) async fn resume_selected(target: &mut Target<'_>) -> anyhow::Result<R
     match (patch.is_null(), is_still_paused) {
         (true, true) => {}
         (true, false) => target.announce(&format!("is not paused{}", next_run(target))),
-        (false, true) => target.announce("no longer has the pause of --all or -l, but is still paused"),
+        (false, true) => announce_remaining_pause(target),
         (false, false) => announce_resumption(target),
     }
     let fields = if is_still_paused { fields } else { RESUMED_FIELDS.into() };
     Ok(Resumption { changed: changed(target, fields), is_still_paused })
+}
+
+fn announce_remaining_pause(target: &Target<'_>) {
+    let remaining = match target.snapshot.current_pause(target.as_of) {
+        Some(CurrentPause { until: Some(until), .. }) => format!("paused until {}", target.time(until)),
+        _ => "paused".to_owned(),
+    };
+    target.announce(&format!("no longer has the pause of --all or -l, but is still {remaining}"));
 }
 
 /// Whether `until`, a value of the annotation `pause-until`, has yet to pass.

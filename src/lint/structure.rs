@@ -87,7 +87,8 @@ fn report_scheduling(check: &mut Check<'_>, cronjob: &Value) {
     if path::get(cronjob, SCHEDULING).is_null() {
         return;
     }
-    let message = "an alpha field of Kubernetes 1.37, which only the built-in Job controller implements";
+    let message =
+        "a field that Kubernetes 1.38 has off by default, and that only the built-in Job controller implements";
     let fix = "keep it if the cluster has it enabled; its Jobs are left to the built-in Job controller";
     let finding = LintFinding::new(LintRule::UnknownField, message, fix);
     check.add(SCHEDULING, LintFinding { severity: Severity::Warning, ..finding });

@@ -103,7 +103,7 @@ async fn resuming_all_ends_a_freeze_with_an_end_and_restores_the_pauses_that_it_
     }
     let output = user.expect(0, "resume --all").await;
     let rest = "resume by-git longer named-later shorter suspended-later -n default";
-    assert_shows(&output, &["default/frozen resumed", "left paused: 5 CronJobs", rest]);
+    assert_shows(&output, &["default/frozen resumed", "is still paused until", "left paused: 5 CronJobs", rest]);
     let until =
         |name| user.cluster.cronjob(name)["metadata"]["annotations"][UNTIL].as_str().map(|it| it[11..13].to_owned());
     assert_eq!(names.map(until).map(Option::unwrap_or_default), ["09", "", "17", "11", "10", ""]);

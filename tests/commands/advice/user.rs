@@ -178,7 +178,11 @@ impl User {
                     self.cluster.pass_until_idle().await;
                 }
                 let variables = if sentence.contains("--env") { " --env MODE=trial" } else { "" };
-                self.run(&(words[1..].join(" ") + variables)).await?;
+                let arguments = words[1..].join(" ") + variables;
+                match self.run(&arguments).await {
+                    Err(error) if error.contains("with these variables?") => self.run(&(arguments + " --yes")).await?,
+                    result => result?,
+                };
             }
             _ => return Err(format!("the test cannot run {command}")),
         }
