@@ -99,7 +99,7 @@ impl Outbox {
         let holds_up_alert = |queued: &Notification, later: Kinds| {
             queued.key == notification.key && later.iter().any(|kind| !kind.is_routine())
         };
-        let is_about_url_or_token = matches!(status, ..400 | 401 | 404 | 405 | 407 | 410);
+        let is_about_url_or_token = matches!(status, 300..=399 | 401 | 404 | 405 | 407 | 410);
         !is_about_url_or_token && !self.queue.outdated_of(notification, holds_up_alert).is_empty()
     }
 
