@@ -121,13 +121,14 @@ impl Annotation {
             return Err(too_long(self.too_long_fix));
         }
         let value = input.value;
-        let warnings = (self.parse)(draft, input).map_err(|mistake| match self.kind {
-            // Its variables may be secrets that no rule recognizes, so its parser quotes none of them.
+        let masked = |mistake: Mistake| match self.kind {
+            // Its variables may be secrets that no rule recognizes, so its parser does not quote the value.
             AnnotationKind::Request => mistake,
             _ => mistake.masked_as_part_of(value),
-        })?;
+        };
+        let warnings = (self.parse)(draft, input).map_err(masked)?;
         draft.policy.is_set |= self.kind.marks_policy_as_set();
-        Ok(warnings)
+        Ok(warnings.into_iter().map(masked).collect())
     }
 }
 
