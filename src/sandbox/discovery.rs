@@ -8,7 +8,7 @@ use super::openapi;
 use super::resources::{RESOURCES, Resource};
 
 /// The Kubernetes release whose behaviour the sandbox follows.
-pub(super) const VERSION: &str = "v1.37.3";
+pub(super) const VERSION: &str = "v1.38.0";
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 const LEGACY_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
@@ -57,7 +57,7 @@ pub fn respond(path: &str, accept: &str) -> Option<Response<Vec<u8>>> {
 fn version() -> Value {
     json!({
         "major": "1",
-        "minor": "37",
+        "minor": "38",
         "gitVersion": format!("{VERSION}+sandbox"),
         "gitCommit": "",
         "gitTreeState": "clean",
@@ -251,7 +251,7 @@ mod tests {
     #[test]
     fn health_and_version_are_served_and_unknown_paths_are_not() {
         assert_eq!(respond("/readyz", "").unwrap().body(), b"ok");
-        assert_eq!(body("/version", "")["minor"], "37");
+        assert_eq!(body("/version", "")["minor"], "38");
         for path in ["/apis/apps/v1", "/apis/nope", "/api/v2", "/openapi/v3/apis/nope/v1", "/metrics", "/"] {
             assert!(respond(path, "").is_none(), "{path}");
         }

@@ -1,7 +1,7 @@
 //! Serves the non-resource URLs: the paths of [`discovery`], the request counters at `/metrics`, and access reviews.
 //!
-//! Every other path gets 404. As with kube-apiserver, the body is a `Status` object if the path is inside a served API
-//! group, and plain text otherwise.
+//! Every other path gets 404. As with kube-apiserver, the message depends on whether the path is inside a served API
+//! group.
 
 use bytes::Bytes;
 use http::{HeaderMap, Response, Uri, header};
@@ -31,9 +31,7 @@ pub(super) fn respond(counters: &Counters, uri: &Uri, headers: &HeaderMap) -> Re
     match discovery::respond(uri.path(), accept) {
         Some(response) => response.map(SandboxBody::whole),
         None if inside_a_group(uri.path()) => error_response(&Refusal::no_such_path()),
-        None => {
-            response(404, "text/plain; charset=utf-8", SandboxBody::whole(Bytes::from_static(b"404 page not found\n")))
-        }
+        None => error_response(&Refusal::new(404, "NotFound", "404 page not found")),
     }
 }
 

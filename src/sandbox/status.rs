@@ -204,9 +204,15 @@ impl Refusal {
         Self { causes, about: Some(Box::new(about)), ..Self::new(422, "Invalid", message) }
     }
 
-    /// 422 for a PUT without the `resourceVersion` that its resource requires. It names the resource and not the kind.
+    /// 422 for a PUT without the `resourceVersion` that its resource requires.
     pub fn version_required(resource: &'static Resource, name: &str) -> Self {
-        let causes = vec![Cause::of("metadata.resourceVersion", "Invalid value: 0: must be specified for an update")];
+        let message = "Invalid value: 0: must be specified for an update";
+        Self::invalid_version(resource, name, "metadata.resourceVersion", message)
+    }
+
+    /// 422 for the resource version in `field`. It names the resource and not the kind.
+    pub fn invalid_version(resource: &'static Resource, name: &str, field: &str, message: &str) -> Self {
+        let causes = vec![Cause::of(field, message)];
         let message = format!("{} \"{name}\" is invalid: {}", resource.qualified(), joined(&causes));
         Self { causes, ..Self::new(422, "Invalid", message) }.about(resource, name)
     }

@@ -1,4 +1,4 @@
-//! batch/v1 CronJob: defaults, validation and warnings of Kubernetes 1.37.
+//! batch/v1 CronJob: defaults, validation and warnings of Kubernetes 1.38.
 
 use serde_json::Value;
 

@@ -189,7 +189,7 @@ pub(super) fn go_failure(policy: &Value) -> String {
     let codes = |codes: &Value| go_members(codes, &["containerName", "operator", "values"], Value::to_string);
     let pattern = |pattern: &Value| go_members(pattern, &["type", "status"], Value::to_string);
     go_rules(policy, |rule| {
-        go_members(rule, &["action", "onExitCodes", "onPodConditions"], |value| match value {
+        go_members(rule, &["action", "onExitCodes", "onPodConditions", "name"], |value| match value {
             Value::Object(_) => codes(value),
             Value::Array(patterns) => go_list(patterns, pattern),
             other => other.to_string(),

@@ -39,6 +39,7 @@ pub(super) fn validate(object: &Value, old: Option<&Value>, causes: &mut Causes)
     if let Some(old) = old {
         job_change::validate(spec, old, causes);
     }
+    validate_limit_per_index(spec, "spec", causes);
 }
 
 /// Validates the `spec.jobTemplate` of a CronJob, whose path is `field`. The template's metadata is not validated.
@@ -53,6 +54,14 @@ pub(super) fn validate_template(template: &Value, field: &str, causes: &mut Caus
     let manual = at(spec, &["manualSelector"]);
     if manual == &Value::Bool(true) {
         causes.unsupported(format!("{field}.manualSelector"), manual, &["nil", "false"]);
+    }
+    validate_limit_per_index(spec, &field, causes);
+}
+
+/// kube-apiserver reports this after the other causes.
+fn validate_limit_per_index(spec: &Value, field: &str, causes: &mut Causes) {
+    if !at(spec, &["maxFailedIndexes"]).is_null() && at(spec, &["backoffLimitPerIndex"]).is_null() {
+        causes.required(format!("{field}.backoffLimitPerIndex"), "must be set when maxFailedIndexes is set");
     }
 }
 
@@ -81,9 +90,6 @@ fn validate_generated(object: &Value, causes: &mut Causes) {
 fn validate_spec(spec: &Value, field: &str, causes: &mut Causes) {
     for count in COUNTS {
         causes.non_negative(format!("{field}.{count}"), at(spec, &[count]));
-    }
-    if !at(spec, &["maxFailedIndexes"]).is_null() && at(spec, &["backoffLimitPerIndex"]).is_null() {
-        causes.required(format!("{field}.backoffLimitPerIndex"), "when maxFailedIndexes is specified");
     }
     validate_manager(at(spec, &["managedBy"]), &format!("{field}.managedBy"), causes);
     validate_mode(spec, field, causes);

@@ -65,8 +65,8 @@ fn an_invalid_spec_is_rejected_with_the_expected_message() {
     for (spec, expected) in [
         (json!({"parallelism": 0, "completions": 0, "managedBy": "acme.io/foo"}), ""),
         (
-            json!({"maxFailedIndexes": 1}),
-            "spec.backoffLimitPerIndex: Required value: when maxFailedIndexes is specified",
+            indexed(json!({"maxFailedIndexes": 1})),
+            "spec.backoffLimitPerIndex: Required value: must be set when maxFailedIndexes is set",
         ),
         (
             json!({"completionMode": "Indexed", "completions": null}),

@@ -82,7 +82,7 @@ fn validate_owners(references: &Value, causes: &mut Causes) {
         }
         for name in ["apiVersion", "kind", "name", "uid"] {
             if text(reference, &[name]).is_empty() {
-                causes.required(format!("{entry}.{name}"), "must not be empty");
+                causes.required(format!("{entry}.{name}"), "");
             }
         }
         if (version, text(reference, &["kind"])) == ("v1", "Event") {
@@ -148,7 +148,9 @@ fn immutable(object: &Value, old: &Value, causes: &mut Causes) {
     for field in ["name", "uid"] {
         let (new, old) = (at(object, &["metadata", field]), at(old, &["metadata", field]));
         if !new.is_null() && new != "" && new != old {
-            causes.invalid(format!("metadata.{field}"), new, "field is immutable");
+            // kube-apiserver does not quote the uid.
+            let quoted = if field == "uid" { &Value::Null } else { new };
+            causes.invalid(format!("metadata.{field}"), quoted, "field is immutable");
         }
     }
 }

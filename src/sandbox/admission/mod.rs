@@ -8,7 +8,7 @@
 //! - The result depends only on the new and the old object. There is no clock, store access or randomness.
 //! - The caller runs [`decode`] first (unknown fields) and then [`admit`] (defaults, then validation), also for a dry
 //!   run.
-//! - The messages are those of kube-apiserver 1.37 and of Volcano's webhooks, because users read them in kubectl.
+//! - The messages are those of kube-apiserver 1.38 and of Volcano's webhooks, because users read them in kubectl.
 
 mod cronjob;
 mod duplicates;

@@ -130,7 +130,7 @@ impl Store {
             self.apply_deletion(resource, &object, deletion)
         };
         if removes && !returns_object(call.resource) {
-            return Ok(Answer { warnings, ..Answer::json(200, success(call, &object).to_string()) });
+            return Ok(Answer { warnings, ..Answer::json(200, success(call, &last).to_string()) });
         }
         // An object that still exists is signalled with 202 only if the client sent the deprecated
         // `orphanDependents=false`.
@@ -261,5 +261,6 @@ fn success(call: &Call, object: &Object) -> Value {
     if !call.resource.group.is_empty() {
         details["group"] = call.resource.group.into();
     }
-    json!({ "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details })
+    let metadata = json!({ "resourceVersion": object.revision.to_string() });
+    json!({ "kind": "Status", "apiVersion": "v1", "metadata": metadata, "status": "Success", "details": details })
 }

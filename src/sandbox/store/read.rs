@@ -47,7 +47,8 @@ struct Page {
 
 impl Store {
     pub(super) fn read(&self, call: &Call, now: WallTime) -> Result<Answer, Refusal> {
-        self.check_not_ahead(revision_of(&call.options.resource_version).map_err(Refusal::internal)?)?;
+        let invalid = |why: String| Refusal::invalid_version(call.resource, &call.name, "resourceVersion", &why);
+        self.check_not_ahead(parse_revision(&call.options.resource_version).map_err(invalid)?)?;
         let object = self.find(call)?;
         self.object_response(200, call, &object, now, Vec::new())
     }
@@ -146,11 +147,16 @@ impl Store {
 /// # Errors
 /// kube-apiserver's message if it is not a number. The caller chooses the status code, which depends on the verb.
 pub fn revision_of(text: &str) -> Result<u64, String> {
+    parse_revision(text).map_err(|why| format!("resourceVersion: {why}"))
+}
+
+/// Like [`revision_of`], without the name of the field in the error.
+fn parse_revision(text: &str) -> Result<u64, String> {
     if text.is_empty() {
         return Ok(0);
     }
     let why = format!("strconv.ParseUint: parsing \"{text}\": invalid syntax");
-    text.parse().map_err(|_| format!("resourceVersion: Invalid value: \"{text}\": {why}"))
+    text.parse().map_err(|_| format!("Invalid value: \"{text}\": {why}"))
 }
 
 fn page(

@@ -255,11 +255,11 @@ fn check_uid(call: &Call, new: &Value, stored: &str) -> Result<(), Refusal> {
     Err(Refusal::conflict(call.resource, &call.name, &why))
 }
 
-/// Returns the object's etcd key, which some of kube-apiserver's error messages quote.
+/// Returns the object's etcd key without its prefix, which some of kube-apiserver's error messages quote.
 fn storage_key(call: &Call) -> String {
     let resource = stored_as(call.resource);
     let group = if resource.custom { format!("{}/", resource.group) } else { String::new() };
-    format!("/registry/{group}{}/{}", resource.plural, key_of(&call.namespace, &call.name))
+    format!("/{group}{}/{}", resource.plural, key_of(&call.namespace, &call.name))
 }
 
 /// Rejects an object that has become too large. Otherwise small patches that each copy a part of it could grow it

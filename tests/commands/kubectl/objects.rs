@@ -127,7 +127,7 @@ async fn discovery_lists_every_kind_and_the_server_reports_its_version() {
     let explained = cluster.kubectl(&["explain", "cj"]).await.good();
     assert!(explained.contains("KIND:       CronJob") && explained.contains("VERSION:    v1"), "{explained}");
     let version = cluster.kubectl(&["version"]).await.good();
-    assert!(version.contains("Server Version: v1.37"), "{version}");
+    assert!(version.contains("Server Version: v1.38"), "{version}");
     assert_eq!(cluster.kubectl(&["get", "--raw", "/readyz"]).await.good(), "ok");
     let missing = cluster.kubectl(&["get", "cj", "none"]).await.bad();
     assert_eq!(missing.trim(), r#"Error from server (NotFound): cronjobs.batch "none" not found"#);

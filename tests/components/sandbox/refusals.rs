@@ -31,7 +31,7 @@ async fn every_rejection_is_a_status() {
         assert_eq!(reply.headers["content-type"], "application/json");
     }
     let nowhere = get(&sandbox, "/nowhere").await;
-    assert_eq!((nowhere.code, nowhere.body), (404, "404 page not found\n".into()), "outside of every group it is text");
+    assert_eq!((nowhere.code, nowhere.text("/message")), (404, "404 page not found"));
 }
 
 #[tokio::test(start_paused = true)]
