@@ -48,6 +48,10 @@ struct Step {
     /// Only the real one needs it; not compared.
     #[serde(default)]
     real_only: bool,
+    /// The request removes the last finalizer. From 1.38 on, the response has the version of the deletion. The sandbox
+    /// responds with the version before it, as older servers do, so that field is not compared.
+    #[serde(default)]
+    removes_object: bool,
 }
 
 /// One request, ready to be sent.
@@ -122,7 +126,12 @@ impl Script {
             if step.real_only && !S::REAL {
                 continue;
             }
-            let reply = self.answered(server, step, &names).await;
+            let mut reply = self.answered(server, step, &names).await;
+            if step.removes_object {
+                let mut object: Value = reply.body.parse().unwrap();
+                object["metadata"].as_object_mut().unwrap().remove("resourceVersion").unwrap();
+                reply.body = object.to_string();
+            }
             step.remember(&reply, &mut names, &self.name);
             if !step.real_only {
                 let mut answer = Answer::new(&step.name, &reply, step.watch.is_some(), &mut normal);

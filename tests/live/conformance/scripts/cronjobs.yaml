@@ -421,6 +421,7 @@
   headers: {content-type: application/merge-patch+json}
   body: {spec: {suspend: false}}
 - name: without its finalizer it goes
+  removes_object: true
   call: PATCH <batch>/cronjobs/full
   headers: {content-type: application/merge-patch+json}
   body: {metadata: {finalizers: []}}

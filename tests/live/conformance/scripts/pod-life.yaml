@@ -136,6 +136,7 @@
   call: GET <core>/pods/<made>
   headers: {accept: "application/json;as=Table;v=v1;g=meta.k8s.io"}
 - name: it goes with its finalizer
+  removes_object: true
   call: PATCH <core>/pods/<made>
   headers: {content-type: application/strategic-merge-patch+json}
   body: {metadata: {"$deleteFromPrimitiveList/finalizers": [batch.kubernetes.io/job-tracking]}}

@@ -30,6 +30,7 @@
 - name: held is to go
   call: DELETE <core>/configmaps/held
 - name: held goes
+  removes_object: true
   call: PATCH <core>/configmaps/held
   headers: {content-type: application/merge-patch+json}
   body: {metadata: {finalizers: null}}
