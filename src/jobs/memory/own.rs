@@ -61,7 +61,7 @@ impl OwnPod {
     }
 
     /// Whether this write removed the last finalizer of a terminating Pod. The API server then deletes the Pod, and
-    /// responds with the patched object under the unchanged resource version.
+    /// before Kubernetes 1.38 responds with the patched object under the unchanged resource version.
     fn removed_last_finalizer(&self, cached: &Pod) -> bool {
         cached.tracked && self.pod.as_ref().is_some_and(|own| !own.tracked)
     }
