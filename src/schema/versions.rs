@@ -12,7 +12,7 @@ use super::{Inspection, typed};
 pub(crate) const NEWEST_VERSION: &str = "1.38";
 
 /// The end of the path of each field, without list indexes.
-const IN_OTHER_VERSIONS: [&str; 21] = [
+const IN_OTHER_VERSIONS: [&str; 23] = [
     // Up to 1.30.
     ".resourceClaims.source",
     // Only in 1.35.
@@ -35,7 +35,9 @@ const IN_OTHER_VERSIONS: [&str; 21] = [
     // Since 1.38.
     ".podFailurePolicy.rules.name",
     ".template.spec.podNetwork",
-    ".template.spec.hostCgroupNamespace",
+    ".containers.hostCgroupNamespace",
+    ".initContainers.hostCgroupNamespace",
+    ".ephemeralContainers.hostCgroupNamespace",
     ".securityContext.cgroupOptions",
     ".seccompProfile.oci",
 ];

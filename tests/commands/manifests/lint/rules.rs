@@ -203,7 +203,7 @@ fn the_fields_of_kubernetes_1_38_and_a_namespaced_queue_of_volcano_are_accepted(
     expect(&[
         (with("template", &format!("podFailurePolicy: {{rules: [{rule}]}}")), "", ""),
         (with("containers", "podNetwork: None"), "", ""),
-        (with("containers", "hostCgroupNamespace: true"), "", ""),
+        (with("image", "hostCgroupNamespace: true"), "", ""),
         (with("containers", "securityContext: {seccompProfile: {type: OCI, oci: {ref: a}}}"), "", ""),
         (with("image", "securityContext: {cgroupOptions: {mountMode: Writable}}"), "", ""),
         (VOLCANO.replace("      tasks:", "      queue: namespace/training\n      tasks:"), "", ""),
