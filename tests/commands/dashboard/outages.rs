@@ -160,6 +160,23 @@ impl Remote {
         requests
     }
 
+    /// Waits until neither a watch nor a connection is opened during this many probes, and returns the requests so far.
+    ///
+    /// The first requests race to open a connection. If two probes then use different ones, the dashboard reopens its
+    /// watches once, and its other client connects again at its next request.
+    async fn settle(&self, probes: usize) -> Requests {
+        assert_eq!(self.statuses_during(2).await, ["Connected"]);
+        let opened = || (self.requests().watches, self.network.connections());
+        for _attempt in 0..3 {
+            let before = opened();
+            assert_eq!(self.statuses_during(probes).await, ["Connected"]);
+            if opened() == before {
+                return self.requests();
+            }
+        }
+        panic!("the dashboard keeps opening watches or connections: {:?}", opened());
+    }
+
     /// Returns the statuses that the page shows during this many probes, without repetitions.
     async fn statuses_during(&self, probes: usize) -> Vec<&'static str> {
         let (end, mut statuses) = (self.requests().probes + probes, Vec::new());
@@ -177,11 +194,7 @@ impl Remote {
 #[ignore = "needs a control plane"]
 async fn the_watches_resume_on_a_new_connection_after_dropped_traffic_on_a_real_api_server() {
     let remote = Remote::start().await;
-    assert_eq!(remote.statuses_during(2).await, ["Connected"]);
-    let (before, connections) = (remote.requests(), remote.network.connections());
-    assert_eq!(remote.statuses_during(4).await, ["Connected"]);
-    assert_eq!((remote.requests().watches, remote.network.connections()), (before.watches, connections));
-
+    let before = remote.settle(4).await;
     for (name, resets) in [("with-resets", true), ("without-resets", false)] {
         remote.network.drop_traffic();
         remote.create(name);
@@ -215,8 +228,7 @@ async fn after_a_short_loss_of_the_connection_to_a_real_api_server_the_changes_a
 #[ignore = "needs a control plane"]
 async fn a_slow_real_api_server_causes_no_list_and_no_flapping() {
     let remote = Remote::start().await;
-    assert_eq!(remote.statuses_during(2).await, ["Connected"]);
-    let before = remote.requests();
+    let before = remote.settle(2).await;
     remote.network.delay(Duration::from_secs(7));
     remote.served.until("/", 200, ">Stale<").await;
     remote.served.until("/", 200, ">Connected<").await;
