@@ -89,7 +89,7 @@ impl Target<'_> {
             return Ok(false);
         }
         if FieldOwners(&object).is_replaced_on_sync() {
-            self.warn("Argo CD seems to sync it with Replace=true, so the next sync stops the backfill");
+            self.warn("Argo CD seems to sync it with Replace=true, so the next sync stops the backfill, and leaves its other times outstanding");
         }
         self.announce(&format!("backfill requested: {}", self.describe_times(times, "run")));
         if self.is_dry_run() {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use anyhow::ensure;
+use chrono::TimeDelta;
 use serde_json::{Value, json};
 
 use super::managers::ChangedCronJob;
@@ -15,8 +16,8 @@ use crate::client::{CommandScope, FieldOwners, FieldPath, Suspect, find_leader, 
 use crate::model::{
     Adoption, LengthenedPause, PAUSE_UNTIL_NOTE_ANNOTATION, Pause, SUSPEND_NOTE_ANNOTATION, StoredHistory, WallTime,
 };
-use crate::plan::{PREFIX, UserTime};
-use crate::query::{CronJobRecord, CurrentPause, DueRuns, TooOld, text};
+use crate::plan::{PREFIX, PassedTimes, UserTime};
+use crate::query::{CronJobRecord, CurrentPause, DueRuns, SkipEffect, TooOld, text};
 
 const PAUSE_UNTIL: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/pause-until"]);
 const RESUME: FieldPath = FieldPath(&["metadata", "annotations", "cronjob-controller.dev/resume"]);
@@ -126,9 +127,45 @@ pub(crate) async fn pause_until(
     }
     let before = before.map(|before| format!(" (was {before})")).unwrap_or_default();
     target.announce(&format!("paused until {shown}{before}{}", next_run(target)));
+    warn_of_skipped_times(target, until);
     warn_of_second_controller(target).await;
     warn_of_remaining_runs(target);
     Ok(())
+}
+
+/// Under `missed-runs: all`, says which times a pause `until` then gives up, and what that means for the dependents.
+fn warn_of_skipped_times(target: &Target<'_>, until: WallTime) {
+    let plan = target.snapshot.plan(target.as_of);
+    let Some(pending_runs) = plan.pending_runs().ok().filter(|_| plan.cronjob().needs_every_time()) else { return };
+    let last = until - TimeDelta::seconds(1);
+    let PassedTimes { listed, unlisted } =
+        pending_runs.until(last).passed_times(Some(target.as_of.now), last, Some(until));
+    if listed.is_empty() {
+        return;
+    }
+    let times = match unlisted {
+        None => target.describe_times(&listed, "time"),
+        Some(older) => format!("about {} times", older.count as usize + listed.len()),
+    };
+    target.warn(&format!(
+        "the pause skips {times}, for good. They do not become outstanding. To run them later, pause without --until"
+    ));
+    let at_least = if unlisted.is_some() { "at least " } else { "" };
+    let runs = |count: usize| format!("{at_least}{count} run{}", if count == 1 { "" } else { "s" });
+    for SkipEffect { dependent, skipped, with_fewer_inputs } in
+        target.snapshot.effects_of_skipping(target.as_of, listed)
+    {
+        let mut effects = Vec::new();
+        if !skipped.is_empty() {
+            effects.push(format!("skips {}", runs(skipped.len())));
+        }
+        if !with_fewer_inputs.is_empty() {
+            effects.push(format!("starts {} with fewer inputs", runs(with_fewer_inputs.len())));
+        }
+        if !effects.is_empty() {
+            target.report.warning(format!("{} then {}", dependent.cronjob, effects.join(", and ")));
+        }
+    }
 }
 
 /// The `pause-until` that must come back when a selector's pause, which is about to replace it, is ended.

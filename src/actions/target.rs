@@ -38,7 +38,7 @@ pub(super) fn annotation(key: &str, value: Option<&str>) -> Value {
     json!({"metadata": {"annotations": {format!("{PREFIX}{key}"): value}}})
 }
 
-/// The kubectl command that cancels the run request `id` of `cronjob` by removing its annotation.
+/// The kubectl command that withdraws the manual run `id` of `cronjob` by removing its annotation.
 pub(crate) fn stop_command(client: &Client, cronjob: &CronJobRecord, id: &str) -> String {
     let (group, key) = (wire(cronjob.flavor).group, &cronjob.key);
     client.invocation.kubectl(&format!("annotate cronjob.{group} {} -n {} {PREFIX}run.{id}-", key.name, key.namespace))
@@ -88,10 +88,10 @@ impl Target<'_> {
         self.client.invocation.own(&format!("{verb} {} {flags}", self.snapshot.cronjob.arguments()))
     }
 
-    /// The command that withdraws the open backfill `id`. `--cancel` would withdraw any other too.
+    /// The command that withdraws the open backfill `id`, and no other.
     pub(super) fn stop_backfill_command(&self, id: &str) -> String {
-        let has_other = self.snapshot.open_backfills().iter().any(|request| *request.id != *id);
-        if has_other { self.stop_command(id) } else { self.command("backfill", "--cancel") }
+        let has_other = self.snapshot.unfinished_backfills().iter().any(|request| *request.id != *id);
+        self.command("backfill", &if has_other { format!("--cancel={id}") } else { "--cancel".to_owned() })
     }
 
     /// Rereads the CronJob from the API server and returns its JSON.

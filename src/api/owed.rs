@@ -4,12 +4,16 @@ use serde::{Deserialize, Serialize};
 
 use super::decode::Time;
 use super::times::CompactSeries;
-use crate::model::{ExcludedTimes, MAX_EXCLUDED_RANGES, Owed, Series};
+use crate::model::{ExcludedTimes, FirstDue, MAX_EXCLUDED_RANGES, Owed, Series};
 
 /// [`Owed`] documents its parts.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct WireOwed {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    accounted: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    due: Option<(Time, u32)>,
     #[serde(skip_serializing_if = "CompactSeries::is_empty")]
     started: CompactSeries,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,6 +40,8 @@ impl WireOwed {
     pub(super) fn of(owed: &Owed) -> Self {
         let excluded = owed.excluded.ranges.iter().map(|&(first, last)| Series { first, last, count: 0 });
         Self {
+            accounted: owed.accounted.map(Time),
+            due: owed.first_due.map(|due| (Time(due.at), due.gap_s)),
             started: CompactSeries::of(&owed.started),
             through: owed.started_through.map(Time),
             passed: CompactSeries::of(&owed.passed),
@@ -56,6 +62,8 @@ impl WireOwed {
             return None;
         }
         Some(Owed {
+            accounted: self.accounted.map(|time| time.0),
+            first_due: self.due.map(|(at, gap_s)| FirstDue { at: at.0, gap_s }),
             started: self.started.into_set()?,
             started_through: self.through.map(|time| time.0),
             passed: self.passed.into_set()?,

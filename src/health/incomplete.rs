@@ -26,7 +26,9 @@ pub(crate) struct Incompleteness {
 
 impl Facts<'_> {
     pub(super) fn is_backfill(&self, key: &RunKey) -> bool {
-        RunId::is_backfill(self.cronjob, key)
+        let progress = key.request.as_ref().and_then(|id| self.history().progress(id));
+        let is_unstarted_run = key.job_name.is_none() && progress.is_some_and(|progress| progress.is_backfill);
+        is_unstarted_run || RunId::is_backfill(self.cronjob, key)
     }
 
     /// `None` if no time is outstanding. Only this controller can repair them, so they count only while it is in charge.

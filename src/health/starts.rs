@@ -18,7 +18,29 @@ pub(super) struct Unstarted {
     pub(super) due_since: WallTime,
 }
 
+/// The next run of a backfill, whose Job is rejected or which waits for an upstream.
+pub(crate) struct HeldBackfill {
+    /// It has a `root_cause` if a user has to act.
+    pub(crate) run: Run,
+    /// Since when it could have started.
+    pub(crate) since: WallTime,
+}
+
 impl Facts<'_> {
+    /// The reason `Blocked`, if a backfill has had a problem for [`GRACE`].
+    pub(super) fn stuck_backfill(&self, timer: &mut Timer) -> Option<HealthReason> {
+        for HeldBackfill { run, since } in &self.held_backfills {
+            if run.root_cause.is_none() {
+                // At that time the run gets a root cause.
+                run.routine_until.inspect(|until| _ = timer.has_passed(*until));
+            } else if self.is_stuck_after(*since + GRACE, timer) {
+                let reason = HealthReason::about(Health::Blocked, run.message.clone().unwrap_or_default(), run);
+                return Some(HealthReason { began: *since, ..reason });
+            }
+        }
+        None
+    }
+
     /// A reason that is about the CronJob as a whole, and not about one run.
     pub(super) fn general(&self, health: Health, message: impl Into<String>) -> HealthReason {
         let at = self.cronjob.status.last_schedule_time.or(self.cronjob.creation_time).unwrap_or(self.now);
@@ -90,6 +112,9 @@ impl Facts<'_> {
         if stop.is_in_effect() {
             return None;
         }
+        if let Some(frozen) = self.frozen_backlog() {
+            return Some(frozen);
+        }
         let newest = self.unrecorded.or(self.scheduled().next())?;
         if newest.job_name.is_some() || newest.is_skipped_by_user() {
             return None;
@@ -137,6 +162,14 @@ impl Facts<'_> {
             message += &format!(". Its controller last worked on such a run {}", text::relative(moved, self.now));
         }
         Some(HealthReason::new(Health::Overdue, message, scheduled_time))
+    }
+
+    /// The reason `Waiting`, if a run from before a change freeze waits for its end.
+    fn frozen_backlog(&self) -> Option<HealthReason> {
+        let pending_runs = self.pending_runs.ok()?;
+        pending_runs.held_by_freeze_until(self.now)?;
+        let oldest = pending_runs.candidate(&mut Budget::full())?;
+        Some(HealthReason::new(Health::Waiting, text::WAITS_FOR_FREEZE, oldest))
     }
 
     /// Whether an earlier time has only just got its Job. Under `missed-runs: all`, the later ones have waited behind it.

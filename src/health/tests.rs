@@ -114,6 +114,7 @@ impl Case {
             runs: &runs,
             unrecorded: None,
             active: active.collect(),
+            held_backfills: Vec::new(),
             queue_moved: None,
             succeeded: None,
             outstanding: &plan.outstanding(),

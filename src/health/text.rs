@@ -71,6 +71,8 @@ pub(crate) fn no_leader(since: WallTime, now: WallTime, zone: Zone) -> String {
     )
 }
 
+pub(crate) const WAITS_FOR_FREEZE: &str = "The run was due before a change freeze, and starts when that ends";
+
 /// Describes why a run does not start, or did not. `is_current` selects the present tense.
 pub(crate) fn cause(cause: &SkipCause, is_current: bool) -> String {
     let is = if is_current { "is" } else { "was" };

@@ -12,6 +12,7 @@
 mod adopt;
 mod bursts;
 mod creators;
+mod debts;
 mod difference;
 mod doctor;
 mod hand_back;

@@ -86,9 +86,19 @@ impl<'a> Waiters<'a> {
         neighbours.retain(|cronjob| links(cronjob).any(|link| selected.contains(&link)));
         for (dependent, link) in neighbours.iter().flat_map(|cronjob| links(cronjob).map(move |link| (cronjob, link))) {
             if let (true, Link::CronJob(ObjectKey { name, .. })) = (selected.contains(&link), &link) {
-                report.warning(format!(
+                let mut text = format!(
                     "{dependent} stays adopted and runs after {name}; it starts no run unless {name} is observed"
-                ));
+                );
+                let upstream = remaining.iter().find(|cronjob| Link::CronJob(cronjob.key.clone()) == link);
+                let debts = upstream.map_or(0, |upstream| upstream.count_debts(release.installation.clock.wall()));
+                if debts > 0 {
+                    text += &format!(
+                        ". {name} has had no success for {debts} time{}. The runs that need those wait or become outstanding, \
+                         until you adopt {name} again and run or dismiss them",
+                        if debts == 1 { "" } else { "s" }
+                    );
+                }
+                report.warning(text);
             }
         }
         Self { release, remaining, neighbours, deadline, is_announced: false }

@@ -16,6 +16,11 @@ pub(crate) const MAX_EXCLUDED_RANGES: usize = 50;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Owed {
+    /// This controller has started, passed over, skipped or observed every scheduled time up to this one. If the status
+    /// is further, the times in between are owed. `None` until it has seen the CronJob valid under `missed-runs: all`.
+    pub(crate) accounted: Option<WallTime>,
+    /// The first wanted time after `accounted`. It shows what an edit has dropped that no replica has seen.
+    pub(crate) first_due: Option<FirstDue>,
     /// The times whose scheduled Jobs have no recorded end.
     pub(crate) started: TimeSet,
     /// The newest time that has entered `started`. A later Job was started before this was stored.
@@ -33,6 +38,13 @@ pub(crate) struct Owed {
     pub(crate) pause: Option<(WallTime, WallTime)>,
     /// The fingerprint of the schedule that all this is up to date with.
     pub(crate) schedule: u32,
+}
+
+/// A scheduled time, and the distance to the one after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FirstDue {
+    pub(crate) at: WallTime,
+    pub(crate) gap_s: u32,
 }
 
 /// The scheduled times that a policy has skipped, which the CronJobs that run after this one skip too.
@@ -98,6 +110,9 @@ impl Owed {
         let known_through = self.started_through;
         self.started.add(local.started.times().filter(|at| Some(*at) > known_through));
         self.started_through = known_through.max(local.started_through);
+        if self.accounted < local.accounted {
+            (self.accounted, self.first_due) = (local.accounted, local.first_due);
+        }
         self.succeeded_through = self.succeeded_through.max(local.succeeded_through);
         self.former_gap_s = self.former_gap_s.max(local.former_gap_s);
         if local.paused_since() > self.paused_since() {

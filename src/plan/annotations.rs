@@ -29,6 +29,8 @@ const INTERNAL_ANNOTATIONS: [&str; 4] =
 pub(super) const MAX_VALUE_BYTES: usize = 4096;
 /// How many `run.ID` annotations a CronJob can have at once.
 pub(crate) const MAX_REQUESTS: usize = 10;
+/// How many cancelled ones it can have besides.
+const MAX_CANCELLED: usize = 30;
 const MAX_WARNINGS: usize = 100;
 
 impl RunPolicy {

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use chrono::TimeDelta;
 
+pub(crate) use self::passed::PassedTimes;
 pub(crate) use self::requests::{MAX_BACKFILL_RUNS, Rejection};
 pub(crate) use self::search::Budget;
 use super::{CronJobObject, Exclusions, Jitter, MissedRuns, RunPolicy, Times, effective_schedule};
@@ -253,6 +254,12 @@ impl PendingRuns {
         self.freezes().is_some_and(|freezes| freezes.contains(time, self.zone()))
     }
 
+    /// Under `missed-runs: all`, until when a change freeze that is in effect at `time` holds the runs from before it.
+    pub(crate) fn held_by_freeze_until(&self, time: WallTime) -> Option<WallTime> {
+        let MissedRuns::All { .. } = self.missed_runs() else { return None };
+        self.freezes()?.excluded_until(time, self.zone())
+    }
+
     /// Whether the start time of the run scheduled at `at`, which jitter may have moved, lies in a change freeze.
     fn starts_in_freeze(&self, at: WallTime) -> bool {
         self.freezes().is_some() && self.is_frozen(self.start_time(at))
@@ -301,7 +308,7 @@ impl PendingRuns {
     /// The scheduled time of the run to start now: the newest, or under `missed-runs: all` the oldest to catch up on.
     ///
     /// While the newest time is excluded, older runs do not start either. A change freeze needs no such hold, because
-    /// it is checked when a run would start.
+    /// it is checked when a run would start. After `not-after`, the hold would never end.
     pub(crate) fn candidate(&self, budget: &mut Budget) -> Option<WallTime> {
         let newest = self.due().ok()?.newest?;
         match self.exclusion(newest) {
@@ -309,6 +316,7 @@ impl PendingRuns {
             Some(Reason::Calendar) if self.is_frozen(newest) || self.starts_in_freeze(newest) => {
                 self.oldest_to_catch_up(budget)
             }
+            Some(Reason::NotAfter) => self.oldest_to_catch_up(budget),
             Some(_) => None,
         }
     }

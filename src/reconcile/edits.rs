@@ -14,6 +14,8 @@ use crate::schedule::Zone;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Edit {
     uid: Uid,
+    /// The fingerprint of the schedule before the edit.
+    from: u32,
     /// The schedule before the edit, or `None` if it was invalid.
     before: Option<Times>,
     after: Option<Times>,
@@ -33,11 +35,17 @@ impl Edit {
         let (before, after) = (times_of(old, local).ok(), times_of(new, local).ok());
         (!are_alike(before.as_ref(), after.as_ref(), local)).then(|| Self {
             uid: new.uid.clone(),
+            from: fingerprint(old),
             before,
             after,
             at,
             previous: None,
         })
+    }
+
+    /// Whether it has changed the schedule of `cronjob` that had this `fingerprint`.
+    pub(super) fn began_at(&self, cronjob: &CronJob, fingerprint: u32) -> bool {
+        self.uid == cronjob.uid && self.from == fingerprint
     }
 }
 

@@ -161,7 +161,10 @@ impl RunLedger {
             Observation::RequestStarted { request, is_last } => {
                 let progress = self.journal.edit_and_flush().progress_mut(&request.id);
                 (progress.hash, progress.is_backfill) = (request.hash, request.range.is_some());
-                (progress.through, progress.done) = (Some(at), is_last);
+                progress.advance_to(at);
+                if is_last {
+                    progress.close();
+                }
                 progress.active.push(at);
                 if progress.is_backfill && !request.env.is_empty() {
                     progress.variables_from.get_or_insert(at);
@@ -169,7 +172,8 @@ impl RunLedger {
             }
             Observation::RequestLeftOut(request) => {
                 let progress = self.journal.edit_and_flush().progress_mut(&request.id);
-                (progress.hash, progress.is_backfill, progress.through) = (request.hash, true, Some(at));
+                (progress.hash, progress.is_backfill) = (request.hash, true);
+                progress.advance_to(at);
                 progress.left_out = progress.left_out.saturating_add(1);
                 if !request.env.is_empty() {
                     progress.variables_from.get_or_insert(at);
@@ -177,7 +181,8 @@ impl RunLedger {
             }
             Observation::RequestClosed(request) => {
                 let progress = self.journal.edit_and_flush().progress_mut(&request.id);
-                (progress.hash, progress.done) = (request.hash, true);
+                progress.hash = request.hash;
+                progress.close();
             }
             Observation::Expired if self.reported_through < id => {
                 self.reported_through = id;

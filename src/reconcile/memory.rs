@@ -58,6 +58,13 @@ impl Memory {
         self.runs.journal.history()
     }
 
+    /// The history, if the CronJob's dependents and its successor need it in case that the stored one is lost.
+    pub(crate) fn history_with_debts(&self) -> Option<Arc<History>> {
+        let (journal, is_heir) = (&self.runs.journal, self.history().log.inherited_since.is_some());
+        let is_needed = if journal.is_stored() { self.history().may_have_debts() || is_heir } else { is_heir };
+        journal.shared().filter(|_| is_needed)
+    }
+
     /// Records that the CronJob `known` no longer exists on the API server.
     pub(super) fn on_gone(&mut self, known: &CronJob, now: WallTime) {
         self.ensure_uid(&known.uid);

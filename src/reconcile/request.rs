@@ -46,6 +46,8 @@ pub(crate) struct Context {
     pub(crate) first_pods_requested_at: Box<[(Uid, WallTime)]>,
     /// For a CronJob that has been released: a Job of ours that its status lacks.
     pub(crate) left_behind: Option<Arc<Job>>,
+    /// The CronJob that had this name until a few minutes ago, with its last history.
+    pub(crate) predecessor: Option<Arc<CronJobObject>>,
     /// The CronJob's receivers, if its stored history has unaddressed parts.
     pub(crate) route: Option<Box<NotificationRoute>>,
 }
@@ -97,8 +99,7 @@ impl Protection {
         // The built-in controller deletes a finished Job whether or not its run is recorded.
         let keeps_none = [cronjob.spec.successful_limit, cronjob.spec.failed_limit].contains(&Some(0));
         // Replace can delete the Job of a manual run or a backfill at any time.
-        let is_open = |id| cronjob.history.get().progress(id).is_none_or(|progress| !progress.done);
-        let has_request = cronjob.policy().requests.iter().any(|request| is_open(&request.id));
+        let has_request = cronjob.open_requests().next().is_some();
         // The finalizer makes a deletion behave like a foreground one, so the Job keeps its pool slot while it has
         // Pods.
         let is_in_pool = cronjob.policy().pool.is_some();

@@ -20,6 +20,7 @@
 
 mod active;
 mod admission;
+mod backfills;
 mod backlog;
 mod base;
 mod children;
@@ -30,7 +31,9 @@ mod drafts;
 mod driver;
 mod dry_run;
 mod entries;
+mod gaps;
 mod history_handle;
+mod inheritance;
 mod inputs;
 mod lapse;
 mod limits;

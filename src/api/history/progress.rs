@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::api::decode::Time;
-use crate::model::RunRequestProgress;
+use crate::model::{OpenBackfill, RunRequestProgress};
 
 /// The progress of a request for a manual run or a backfill.
 #[derive(Serialize, Deserialize)]
@@ -15,6 +15,8 @@ pub(super) struct WireProgress {
     hash: u32,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     backfill: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    open: Option<WireOpen>,
     #[serde(skip_serializing_if = "Option::is_none")]
     through: Option<Time>,
     #[serde(rename = "variablesFrom", skip_serializing_if = "Option::is_none")]
@@ -28,14 +30,53 @@ pub(super) struct WireProgress {
     left_out: Option<u32>,
 }
 
+/// [`OpenBackfill`] documents its parts.
+#[derive(Serialize, Deserialize)]
+struct WireOpen {
+    accepted: Time,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    range: Option<(Time, Time)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rejected: Option<(Time, String)>,
+}
+
+impl WireOpen {
+    fn of(open: &OpenBackfill) -> Self {
+        Self {
+            accepted: Time(open.accepted),
+            range: open.range.map(|(first, last)| (Time(first), Time(last))),
+            rejected: open.rejected.clone().map(|(since, message)| (Time(since), message)),
+        }
+    }
+
+    fn into_model(self) -> OpenBackfill {
+        OpenBackfill {
+            accepted: self.accepted.0,
+            range: self.range.map(|(first, last)| (first.0, last.0)),
+            rejected: self.rejected.map(|(since, message)| (since.0, message)),
+        }
+    }
+}
+
 impl WireProgress {
     pub(super) fn of(progress: &RunRequestProgress) -> Self {
-        let RunRequestProgress { id, hash, is_backfill, through, variables_from, done, active, settled, left_out } =
-            progress;
+        let RunRequestProgress {
+            id,
+            hash,
+            is_backfill,
+            open,
+            through,
+            variables_from,
+            done,
+            active,
+            settled,
+            left_out,
+        } = progress;
         Self {
             id: id.clone(),
             hash: *hash,
             backfill: *is_backfill,
+            open: open.as_deref().map(WireOpen::of),
             through: through.map(Time),
             variables_from: variables_from.map(Time),
             done: *done,
@@ -50,6 +91,7 @@ impl WireProgress {
             id: self.id,
             hash: self.hash,
             is_backfill: self.backfill,
+            open: self.open.map(|open| Box::new(open.into_model())),
             through: self.through.map(|time| time.0),
             variables_from: self.variables_from.map(|time| time.0),
             done: self.done,

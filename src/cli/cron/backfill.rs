@@ -43,9 +43,10 @@ pub(in crate::cli) struct BackfillArgs {
     /// Also backfill the CronJobs that follow through the annotation after, upstreams first.
     #[arg(long)]
     with_dependents: bool,
-    /// Withdraw the open backfills, and those of dependents that wait for them. Active Jobs go on.
-    #[arg(long, conflicts_with_all = ["from", "to", "failed", "with_dependents", "env", "force", "wait"])]
-    cancel: bool,
+    /// Withdraw the open backfills, and those of dependents that wait for them. Active Jobs go on. With the id of a
+    /// request, withdraw only that one.
+    #[arg(long, value_name = "ID", require_equals = true, conflicts_with_all = ["from", "to", "failed", "with_dependents", "env", "force", "wait"])]
+    cancel: Option<Option<String>>,
     #[command(flatten)]
     request: RequestArgs,
     #[command(flatten)]
@@ -57,15 +58,15 @@ pub(super) async fn execute(args: BackfillArgs) -> anyhow::Result<()> {
     let ((selection, question), range) = (choice.into_parts(), PastRange { from, to });
     let is_one_name = matches!(&selection, Selection::Names(names) if names.len() == 1);
     ensure!(failed || is_one_name, "only --failed takes several CronJobs; name one");
-    if is_one_name && !with_dependents && !cancel {
+    if is_one_name && !with_dependents && cancel.is_none() {
         let action = async |session: &Session, target: &mut Target<'_>| {
             one(session, target, range, failed, question, &request).await
         };
         return change.apply(selection, action).await;
     }
     let session = change.connect().await?;
-    if cancel {
-        cancel::execute(&session, &selection, question).await?;
+    if let Some(id) = cancel {
+        cancel::execute(&session, &selection, id.as_deref(), question).await?;
     } else if failed {
         // The names may come from a notification, and one of the CronJobs may be gone by now.
         let selection =

@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use clap::Args;
 
-use super::batch::{Batch, DoneLines, count};
-use super::change::{ChangeArgs, matching_snapshots};
+use super::batch::{Batch, DoneLines, apply_to, count};
+use super::change::{ChangeArgs, matching_snapshots, require_match};
 use super::session::Session;
 use super::when::{Direction, When};
 use crate::actions::{self, ManagerRestoration, PauseOptions, Resumption, Target};
 use crate::cli::connection::Targets;
 use crate::client::{CommandReporter, CronJobRecord, Selection};
 use crate::model::Pause;
+use crate::query::CronJobSnapshot;
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -55,7 +56,10 @@ pub(super) async fn pause(PauseArgs { targets, until, reason, change }: PauseArg
         let (until, _) = until.period(session.as_of.now, session.zone(&target.snapshot), Direction::Future);
         actions::pause_until(target, until, &options).await
     };
-    change.apply(selection, action).await
+    let session = change.connect().await?;
+    let skips_wanted_times = |snapshot: &CronJobSnapshot| until.is_some() && snapshot.cronjob.needs_every_time();
+    let snapshots = require_match(&session, session.snapshots_with_dependents(&selection, skips_wanted_times).await?)?;
+    apply_to(&session, snapshots, DoneLines::Hidden, action).await
 }
 
 pub(super) async fn resume(ResumeArgs { targets, change }: ResumeArgs) -> anyhow::Result<()> {

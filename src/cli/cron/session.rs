@@ -68,12 +68,21 @@ impl Session {
     /// Like [`Self::snapshots`], and lets those that have outstanding times find their dependents.
     pub(super) async fn snapshots_for_repair(&self, selection: &Selection) -> anyhow::Result<Vec<CronJobSnapshot>> {
         let has_outstanding = |snapshot: &CronJobSnapshot| !snapshot.outstanding(self.as_of).is_empty();
-        query::read_with_neighbours(&self.client, &self.scope, selection, has_outstanding, &self.report).await
+        self.snapshots_with_dependents(selection, has_outstanding).await
+    }
+
+    /// Like [`Self::snapshots`], and lets each that `needs_dependents` find them.
+    pub(super) async fn snapshots_with_dependents(
+        &self,
+        selection: &Selection,
+        needs_dependents: impl Fn(&CronJobSnapshot) -> bool,
+    ) -> anyhow::Result<Vec<CronJobSnapshot>> {
+        query::read_with_neighbours(&self.client, &self.scope, selection, needs_dependents, &self.report).await
     }
 
     /// Like [`Self::snapshots`], and lets each find its dependents.
     pub(super) async fn snapshots_in_chains(&self, selection: &Selection) -> anyhow::Result<Vec<CronJobSnapshot>> {
-        query::read_with_neighbours(&self.client, &self.scope, selection, |_| true, &self.report).await
+        self.snapshots_with_dependents(selection, |_| true).await
     }
 
     pub(super) fn target(&self, snapshot: CronJobSnapshot) -> Target<'_> {

@@ -87,6 +87,7 @@ impl CronJobs {
         let is_unaddressed = cronjob.history.get().reports.unaddressed != Unaddressed::NONE;
         Context {
             route: is_unaddressed.then(|| Box::new(self.shared.route(cronjob))),
+            predecessor: self.shared.table.debts(settings.flavor).predecessor(cronjob),
             edit,
             calendar,
             coordinator: TableCoordinator::begin(&self.shared, cronjob),
@@ -332,6 +333,7 @@ impl Reconciler for CronJobs {
             shared.resolve(key);
             shared.forget_hold(key);
             shared.without_history.remove(key);
+            shared.table.debts(shared.settings.flavor).on_gone(key);
             // The heartbeat's probe is the only key with an empty name.
             shared.probed.fetch_or(key.name.is_empty(), Ordering::Relaxed);
             return Next::gone();
@@ -362,6 +364,7 @@ impl Reconciler for CronJobs {
         } else if shared.options.history {
             shared.without_history.insert(key.clone());
         }
+        shared.table.on_reconciled(shared.settings.flavor, reconcile.base(), reconcile.history_with_debts());
         let report = reconcile.finish();
         let summary = shared.export(&monitor, &mut reconcile.history_handle());
         self.conclude(&cronjob, actor, report, summary)

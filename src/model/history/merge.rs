@@ -15,6 +15,8 @@ impl History {
     /// Adds what only `local`, the controller's copy in memory, has. Where the outcomes differ, those of `self` win.
     pub(crate) fn merge(&mut self, local: &Self) {
         self.merge_runs(local);
+        self.merge_accounted(local);
+        self.log.inherited_since = self.log.inherited_since.or(local.log.inherited_since);
         if self.log.outstanding.is_none() {
             self.log.outstanding = local.log.outstanding.clone().filter(|set| *set != Outstanding::default());
         }
@@ -44,10 +46,22 @@ impl History {
         }
     }
 
+    /// Takes the debts of the scheduled times that only `local` has accounted for. Not all of them have an entry.
+    fn merge_accounted(&mut self, local: &Self) {
+        let [own, others] = [&*self, local].map(|history| history.log.owed.as_ref()?.accounted);
+        if let (Some(own), Some(others)) = (own, others)
+            && own < others
+        {
+            self.merge_debts(local, own + SECOND..=others);
+            self.mark_as_maybe_done(local.log.may_be_done.iter().flat_map(|bounds| [bounds.0, bounds.1]));
+        }
+    }
+
     fn merge_progress(&mut self, local: &Self, local_progress: &RunRequestProgress) {
         let progress = self.progress_mut(&local_progress.id);
         progress.left_out = progress.left_out.max(local_progress.left_out);
-        if (progress.through, progress.done) >= (local_progress.through, local_progress.done) {
+        let stage = |progress: &RunRequestProgress| (progress.through, progress.done, progress.open.is_some());
+        if stage(progress) >= stage(local_progress) {
             progress.settle(|at| local_progress.settled.contains(&at));
             return;
         }

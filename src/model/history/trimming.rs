@@ -58,11 +58,11 @@ impl History {
         self.log.runs.shrink_to_fit();
     }
 
-    /// Updates `dropped_doubtful` for the oldest entries, of which this many are about to be `dropped`.
+    /// Updates `may_be_done` for the oldest entries, of which this many are about to be `dropped`.
     fn remember_doubtful(&mut self, dropped: usize) {
         let Some(outstanding) = &self.log.outstanding else { return };
         let mut times = Vec::new();
-        if let Some(&(first, last)) = self.log.dropped_doubtful.as_deref() {
+        if let Some(&(first, last)) = self.log.may_be_done.as_deref() {
             times.extend(outstanding.times_within(first..=last));
         }
         for record in &self.log.runs[..dropped] {
@@ -73,8 +73,8 @@ impl History {
                 times.push(run.at);
             }
         }
-        let bounds = times.iter().copied().min().zip(times.iter().copied().max());
-        self.log.dropped_doubtful = bounds.map(Box::new);
+        self.log.may_be_done = None;
+        self.mark_as_maybe_done(times);
     }
 
     /// Returns false if `run` may have had an entry that was dropped.

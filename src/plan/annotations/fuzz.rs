@@ -38,7 +38,7 @@ pub(crate) fn run(data: &[u8]) {
     let annotations: Vec<_> = annotations.map(|(key, value)| (format!("{PREFIX}{key}"), *value)).collect();
     let annotations = annotations.iter().map(|(key, value)| (&**key, *value));
     let policy = RunPolicy::parse(&cronjob, annotations).unwrap_or_default();
-    assert!(policy.warnings.len() <= MAX_WARNINGS && policy.requests.len() <= MAX_REQUESTS);
+    assert!(policy.warnings.len() <= MAX_WARNINGS && policy.requests.len() <= MAX_REQUESTS + super::MAX_CANCELLED);
     for (problems, holds_runs) in [(&policy.errors, true), (&policy.warnings, false)] {
         for problem in problems {
             assert_eq!(problem.holds_runs(), holds_runs, "{problem}");

@@ -5,12 +5,12 @@
 
 use chrono::TimeDelta;
 
-use super::{MAX_REQUESTS, MAX_VALUE_BYTES, is_name, length, number, too_long};
+use super::{MAX_CANCELLED, MAX_REQUESTS, MAX_VALUE_BYTES, is_name, length, number, too_long};
 use crate::model::{CronJob, JobController, KeepOutput};
 use crate::plan::user_time::unquoted;
 use crate::plan::{
-    Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Pool, RunPolicy, RunRequest, UserTime, stable_hash,
-    subscription, upstream,
+    CANCELLED, Dst, Exclusions, Expressions, Jitter, MissedRuns, Mistake, Pool, RunPolicy, RunRequest, UserTime,
+    stable_hash, subscription, upstream,
 };
 
 /// What the key of a request has before its id.
@@ -271,8 +271,11 @@ fn parse_resume(draft: &mut PolicyDraft, input: AnnotationInput<'_>) -> ParseRes
 }
 
 fn parse_request(draft: &mut PolicyDraft, input: AnnotationInput<'_>) -> ParseResult {
-    if draft.policy.requests.len() == MAX_REQUESTS {
-        return Err(Mistake::new(format!("a CronJob takes {MAX_REQUESTS} requests"), "remove those that are done"));
+    let is_cancelled = input.value.starts_with(CANCELLED);
+    let alike = draft.policy.requests.iter().filter(|request| request.is_cancelled == is_cancelled).count();
+    let (limit, noun) = if is_cancelled { (MAX_CANCELLED, "cancelled requests") } else { (MAX_REQUESTS, "requests") };
+    if alike == limit {
+        return Err(Mistake::new(format!("a CronJob takes {limit} {noun}"), "remove those that are done"));
     }
     let id = input.key.strip_prefix(REQUEST_PREFIX).unwrap_or(input.key);
     draft.policy.requests.push(RunRequest::parse(id, input.value)?);

@@ -1,56 +1,96 @@
 //! Which exclusions an upstream passes on to the runs that need each of their inputs (see `periods.rs`).
 //!
-//! A run is skipped if a policy excludes the upstream's newest time up to it, or the time that this one needs further up
-//! the chain. For a backfill only `exclude` and calendars count, as they do for its own times.
+//! A run is skipped if all its inputs from one upstream are. An input is skipped if a policy excludes it, if a clock change
+//! removes it, or if its own run is skipped for an upstream further up the chain. For a backfill, the policies that count
+//! are `exclude` and calendars, as for its own times.
 
 use std::collections::BTreeSet;
 
-use super::{FindUpstream, MAX_VISITED, Upstream};
+use super::{FindUpstream, MAX_VISITED, Need, Upstream};
 use crate::model::{Flavor, Reason, WallTime};
-use crate::plan::{Exclusions, Plan};
+use crate::plan::{Exclusions, Plan, RequestKind};
+
+/// How many times one search examines. It takes any further one for not skipped.
+const MAX_EXAMINED: usize = 50_000;
+/// How many links with several inputs a search follows up the chain. Each is one level of recursion.
+const MAX_ROLLUPS: usize = 10;
 
 impl Plan {
-    /// Those of the scheduled `times` of this CronJob, which has `missed-runs: all`, that it would skip for an upstream.
+    /// Those of `times` that this CronJob would skip for an upstream. `request` is the kind of their request, unless they
+    /// are scheduled under `missed-runs: all`.
     pub(crate) fn excluded_by_upstreams(
         &self,
         flavor: Flavor,
         times: &[WallTime],
+        request: Option<RequestKind>,
         find: FindUpstream<'_>,
     ) -> BTreeSet<WallTime> {
         let mut excluded = BTreeSet::new();
         for upstream in self.cronjob.policy().after.iter().filter_map(|name| find(flavor, name)) {
             if upstream.has_exclusions_in_chain(find) {
-                let is_excluded = |needed| upstream.is_excluded(needed, false, find);
-                excluded.extend(times.iter().filter(|at| upstream.plan.newest_time(**at).is_some_and(is_excluded)));
+                let is_skipped =
+                    |at: &&WallTime| upstream.newest_unskipped_input(&self.need(**at, request), find).is_none();
+                excluded.extend(times.iter().filter(is_skipped));
             }
         }
         excluded
     }
 }
 
-impl Upstream {
-    /// Whether a run that needs the time `at` of this upstream is skipped.
-    pub(super) fn is_excluded(&self, at: WallTime, is_backfill: bool, find: FindUpstream<'_>) -> bool {
-        if let Some(is_excluded) = self.excludes(at, is_backfill) {
-            return is_excluded;
+/// One search for skipped times along a chain.
+struct Search<'a> {
+    find: FindUpstream<'a>,
+    /// `None` for a scheduled run.
+    request: Option<RequestKind>,
+    examined: usize,
+}
+
+impl Search<'_> {
+    /// See [`Upstream::newest_unskipped_input`]. `depth` is the level of the recursion.
+    fn newest_unskipped(&mut self, upstream: &Upstream, need: &Need, depth: usize) -> Option<WallTime> {
+        if upstream.plan.newest_time(need.at).is_none() {
+            return Some(need.at);
         }
-        let (mut open, mut visited) = (vec![(self.clone(), at)], BTreeSet::new());
-        while let Some((dependent, at)) = open.pop() {
-            for name in &dependent.plan.cronjob().policy().after {
-                if visited.len() < MAX_VISITED
-                    && visited.insert((name.clone(), at))
-                    && let Some(upstream) = find(dependent.flavor, name)
-                    && let Some(needed) = upstream.plan.newest_time(at)
-                {
-                    match upstream.excludes(needed, is_backfill) {
-                        Some(true) => return true,
-                        Some(false) => {}
-                        None => open.push((upstream, needed)),
-                    }
+        upstream.input_times(need).find(|at| !self.is_skipped(upstream, *at, depth))
+    }
+
+    /// Whether the time `at` of `first` is skipped.
+    fn is_skipped(&mut self, first: &Upstream, at: WallTime, depth: usize) -> bool {
+        let (mut open, mut visited) = (vec![(first.clone(), at)], BTreeSet::new());
+        while let Some((cronjob, at)) = open.pop() {
+            self.examined += 1;
+            if self.examined > MAX_EXAMINED {
+                return false;
+            }
+            match cronjob.excludes(at, self.request.is_some()) {
+                Some(true) => return true,
+                Some(false) => continue,
+                None => {}
+            }
+            for name in &cronjob.plan.cronjob().policy().after {
+                if visited.len() >= MAX_VISITED || !visited.insert((name.clone(), at)) {
+                    continue;
+                }
+                let Some(upstream) = (self.find)(cronjob.flavor, name) else { continue };
+                let need = cronjob.plan.need(at, self.request);
+                let newest_inputs = Vec::from_iter(upstream.input_times(&need).take(2));
+                if let [only] = newest_inputs[..] {
+                    open.push((upstream, only));
+                } else if depth < MAX_ROLLUPS && self.newest_unskipped(&upstream, &need, depth + 1).is_none() {
+                    return true;
                 }
             }
         }
         false
+    }
+}
+
+impl Upstream {
+    /// The newest input of the run of `need` that is not skipped, or `None` if all are. It is the run's own time if the
+    /// upstream's schedule has none.
+    pub(super) fn newest_unskipped_input(&self, need: &Need, find: FindUpstream<'_>) -> Option<WallTime> {
+        let request = need.request.map(|_| RequestKind::Run);
+        Search { find, request, examined: 0 }.newest_unskipped(self, need, 0)
     }
 
     /// Whether its time `at` is excluded, or `None` if that depends on its own upstreams.

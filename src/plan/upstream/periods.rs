@@ -12,43 +12,61 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{FindUpstream, Need, SECOND, Upstream, UpstreamState};
-use crate::model::{JobObject, WallTime, unix_minutes};
-use crate::plan::{Budget, Plan, RequestKind, RunId, UserTime};
+use crate::model::{JobObject, WallTime, earlier_of, unix_minutes};
+use crate::plan::{Budget, Plan, Prospect, RequestKind, RunId, UserTime};
 
 impl Upstream {
-    /// Whether this controller keeps track of each of its scheduled times. That goes on while its adoption has a lapse.
+    /// Whether this controller keeps track of each of its scheduled times. That goes on after a release.
     pub(super) fn owes_every_time(&self) -> bool {
         let cronjob = self.plan.cronjob();
-        cronjob.needs_every_time() || cronjob.history.get().log.owed.is_some() && !self.plan.is_released()
+        cronjob.needs_every_time() || cronjob.history.get().log.owed.is_some()
     }
 
     pub(super) fn state_of_period(&self, need: &Need, find: FindUpstream<'_>) -> UpstreamState {
-        let (needed, succeeded) = (self.plan.needed_for(need.at), self.succeeded_through());
-        let is_scheduled = need.request.is_none();
-        if is_scheduled
-            && self.plan.lost_to_clock_change(need.at).is_some_and(|lost| Some(lost) > needed.max(succeeded))
-        {
-            return UpstreamState::Skipped;
-        }
-        if need.request != Some(RequestKind::Failed)
-            && let Some(newest) = self.plan.newest_time(need.at)
-            && self.is_excluded(newest, !is_scheduled, find)
-            && self.oldest_outstanding(&(newest..=need.at)).is_none()
-        {
-            // The upstream may have a run for that time all the same, or has yet to skip it.
-            let is_open = self.oldest_missing(newest..=need.at).is_some();
-            return if is_open { UpstreamState::Awaited } else { UpstreamState::Skipped };
-        }
-        let inputs = self.plan.inputs(need);
+        let (inputs, succeeded) = (self.plan.inputs(need), self.succeeded_through());
         if self.oldest_lost(need, &inputs).is_some_and(|lost| succeeded > Some(lost)) {
             return UpstreamState::Lost;
         }
-        let lacks_success = is_scheduled && (succeeded.is_none() || succeeded < needed);
-        if lacks_success || self.oldest_missing(inputs).is_some() {
-            UpstreamState::Awaited
-        } else {
-            UpstreamState::Succeeded
+        // Even a time that is excluded now may have a run.
+        if self.oldest_missing(inputs).is_some() {
+            return UpstreamState::Awaited;
         }
+        // A repetition is for a time that is owed, whatever the policies say today.
+        let is_repetition = need.request == Some(RequestKind::Failed);
+        let newest = if is_repetition { Some(need.at) } else { self.newest_unskipped_input(need, find) };
+        let Some(newest) = newest else { return UpstreamState::Skipped };
+        if self.is_younger_than(need) && !self.has_succeeded_for_all_inputs(need) {
+            return UpstreamState::Lost;
+        }
+        let lacks_success = need.request.is_none() && (succeeded.is_none() || succeeded < self.plan.needed_for(newest));
+        if lacks_success { UpstreamState::Awaited } else { UpstreamState::Succeeded }
+    }
+
+    /// Whether its record begins after the run of `need` became wanted, as after a renaming.
+    fn is_younger_than(&self, need: &Need) -> bool {
+        let cronjob = self.plan.cronjob();
+        let began = cronjob.history.get().log.inherited_since.or(cronjob.creation_time);
+        need.wanted_since.is_some() && need.wanted_since < began
+    }
+
+    /// Whether its entries and its Jobs show a success for each input of the run of `need`.
+    fn has_succeeded_for_all_inputs(&self, need: &Need) -> bool {
+        let listed = self.plan.listed_successes(self.plan.cronjob().history.get()).map(|run| run.at);
+        let succeeded = BTreeSet::from_iter(listed.chain(self.succeeded_jobs().filter_map(|run| run.time())));
+        self.input_times(need).all(|at| succeeded.contains(&at))
+    }
+
+    /// Its scheduled times that the run of `need` needs, newest first. Those that a policy skips are included.
+    pub(crate) fn input_times(&self, need: &Need) -> impl Iterator<Item = WallTime> {
+        let newest = self.plan.newest_time(need.at);
+        let first = if self.plan.lost_to_clock_change(need.at).is_some() {
+            need.window_start
+        } else if self.counts_periods(need) {
+            earlier_of(*self.plan.inputs(need).start(), newest)
+        } else {
+            newest.unwrap_or(need.at)
+        };
+        std::iter::successors(newest, |at| self.plan.newest_time(*at - SECOND)).take_while(move |at| *at >= first)
     }
 
     /// The time of this upstream that keeps the run of `need` from starting.
@@ -93,9 +111,6 @@ impl Upstream {
     }
 
     fn oldest_outstanding(&self, range: &RangeInclusive<WallTime>) -> Option<WallTime> {
-        if self.plan.is_released() {
-            return None;
-        }
         let set = self.plan.outstanding();
         let unlisted = set.remainder().filter(|remainder| remainder.overlaps(range));
         let unlisted = unlisted.map(|remainder| remainder.first.max(*range.start()));
@@ -105,27 +120,30 @@ impl Upstream {
     /// The oldest of the `inputs` that the run of `need` does not wait for, once a later time has succeeded.
     fn oldest_lost(&self, need: &Need, inputs: &RangeInclusive<WallTime>) -> Option<WallTime> {
         let oldest = self.oldest_outstanding(inputs)?;
-        match need.request {
-            // Its later runs must not wait behind a repair, which may itself wait for ever.
-            None => Some(oldest),
-            Some(RequestKind::Run) => {
-                let (set, prospects) =
-                    (self.plan.outstanding(), self.plan.prospects(self.plan.cronjob().history.get()));
-                let mut times = std::iter::once(oldest).chain(set.times_within(inputs.clone()));
-                times.find(|at| prospects.of(*at).is_none())
-            }
-            Some(RequestKind::Failed | RequestKind::Dismiss) => None,
+        if need.request == Some(RequestKind::Failed) {
+            return None;
         }
+        let history = self.plan.cronjob().history.get();
+        let (set, prospects) = (self.plan.outstanding(), self.plan.prospects(history));
+        // The later runs must not wait behind a repair that is stuck.
+        let stuck = history.incident().stuck.as_ref().filter(|stuck| stuck.request.is_some());
+        let is_being_repaired = |at: WallTime| match prospects.of(at) {
+            None => false,
+            Some(Prospect::Scheduled) => true,
+            Some(Prospect::Active) => stuck.is_none_or(|stuck| stuck.at != at),
+            Some(Prospect::Backfill(id) | Prospect::Repetition(id)) => {
+                stuck.is_none_or(|stuck| stuck.request != Some(id))
+            }
+        };
+        std::iter::once(oldest).chain(set.times_within(inputs.clone())).find(|at| !is_being_repaired(*at))
     }
 
     /// The oldest time in `range` that is owed or still to start.
     fn oldest_missing(&self, range: RangeInclusive<WallTime>) -> Option<WallTime> {
-        if self.plan.is_released() {
-            return None;
-        }
         let candidates = [
             self.oldest_outstanding(&range),
             self.oldest_active(&range),
+            self.oldest_unaccounted(&range),
             self.oldest_pending(&range),
             self.oldest_to_backfill(&range),
         ];
@@ -154,6 +172,21 @@ impl Upstream {
         open.filter_map(RunId::time).filter(|at| range.contains(at)).min()
     }
 
+    /// The oldest time in `range` that the status has passed, and of which neither the history nor a Job has a success.
+    fn oldest_unaccounted(&self, range: &RangeInclusive<WallTime>) -> Option<WallTime> {
+        let (cronjob, history) = (self.plan.cronjob(), self.plan.cronjob().history.get());
+        let (owed, last_run) = (history.log.owed.as_deref()?, cronjob.status.last_schedule_time?);
+        let until = last_run.min(*range.end());
+        if until <= owed.accounted? {
+            return None;
+        }
+        let succeeded = BTreeSet::from_iter(self.succeeded_jobs().filter_map(|run| run.time()));
+        let unaccounted = self.plan.unaccounted(owed, self.plan.cutoff_in(history), until).listed;
+        unaccounted
+            .into_iter()
+            .find(|at| range.contains(at) && !succeeded.contains(at) && !owed.completed.contains(*at))
+    }
+
     /// The oldest time in `range` that the schedule has yet to start or pass over, unless a backfill has completed it.
     fn oldest_pending(&self, range: &RangeInclusive<WallTime>) -> Option<WallTime> {
         if !self.owes_every_time() {
@@ -171,7 +204,8 @@ impl Upstream {
     fn oldest_to_backfill(&self, range: &RangeInclusive<WallTime>) -> Option<WallTime> {
         let (cronjob, pending_runs) = (self.plan.cronjob(), self.plan.pending_runs().ok()?);
         let mut times = Vec::new();
-        for request in cronjob.open_requests().filter(|request| request.kind == RequestKind::Run) {
+        let erased = cronjob.erased_backfills(cronjob.history.get());
+        for request in cronjob.open_requests().filter(|request| request.kind == RequestKind::Run).chain(&erased) {
             let Some(requested) = request.resolved_range(pending_runs.zone()) else { continue };
             let through = cronjob.history.get().progress(&request.id).and_then(|progress| progress.through);
             let (from, to) = (*requested.start().max(range.start()), *requested.end().min(range.end()));
@@ -183,14 +217,12 @@ impl Upstream {
 }
 
 impl Plan {
-    /// Whether another controller runs the CronJob. Nobody can repair or dismiss its owed times then.
-    pub(super) fn is_released(&self) -> bool {
-        let scheduling = &self.cronjob.history.get().scheduling;
-        scheduling.observed.is_some() && scheduling.lapsed.is_none()
-    }
-
     /// The range of this upstream's times that are inputs of the run of `need`.
     fn inputs(&self, need: &Need) -> RangeInclusive<WallTime> {
+        // Its newest time is the one that the clock change has removed.
+        if self.lost_to_clock_change(need.at).is_some() {
+            return need.window_start..=need.at;
+        }
         let history = self.cronjob.history.get();
         let newest = self.newest_time(need.at);
         let first = match self.edit_after(newest) {

@@ -96,6 +96,7 @@ impl Advisor<'_> {
         }
         advice.extend(self.for_old_templates(&steps));
         advice.extend(self.for_pile(&steps));
+        advice.extend(self.for_rejected_backfill());
         for hung in &steps.hung {
             advice.extend(self.for_hung_job(hung));
         }
@@ -114,6 +115,12 @@ impl Advisor<'_> {
         let mut advice = steps.unstarted.as_ref().map(|jobs| self.for_unstarted_jobs(jobs)).unwrap_or_default();
         advice.extend(self.for_crash_loops(&steps.crashing));
         advice
+    }
+
+    fn for_rejected_backfill(&self) -> Option<Advice> {
+        let open = self.analysis.history().scheduling.requests.iter().filter_map(|progress| progress.open.as_deref());
+        open.filter_map(|open| open.rejected.as_ref()).next()?;
+        Some(advise("Fix the quota, admission policy or field that rejects the Job of the backfill. It then goes on."))
     }
 
     fn for_outage(&self) -> Vec<Advice> {
@@ -343,9 +350,13 @@ impl Advisor<'_> {
         let Some(at) = self.awaited_time(run, &root) else { return advice };
         // Earlier runs can be waiting too, for other times of the upstream.
         let repair = self.analysis.chain_repair();
-        let includes_upstream = !repair.upstreams.is_empty() || !repair.doubts.is_empty();
+        let includes_upstream =
+            !repair.upstreams.is_empty() || !repair.doubts.is_empty() || !repair.released.is_empty();
         if includes_upstream {
             advice.extend(self.for_outstanding());
+        }
+        if !repair.released.is_empty() {
+            return advice;
         }
         let root = Advisor { analysis: &root };
         if !root.needs_repair_for(at) {

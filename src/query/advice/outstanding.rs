@@ -49,6 +49,11 @@ impl Advisor<'_> {
     /// The command of `repair`, and after it what needs a decision by the user.
     fn for_repair(&self, repair: &ChainRepair) -> Vec<Advice> {
         let (key, mut advice) = (&self.analysis.cronjob.key, Vec::new());
+        for upstream in &repair.released {
+            let text =
+                "This CronJob needs outstanding times of an upstream that is released. To run or dismiss them, first";
+            advice.push(suggest(text, format!("adopt {upstream}")));
+        }
         if let Some(command) = &repair.command {
             let lack = match &repair.upstreams[..] {
                 [] => String::new(),

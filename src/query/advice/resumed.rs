@@ -48,7 +48,7 @@ impl CronJobSnapshot {
         times.listed.retain(|at| !owed.completed.contains(*at) && !prospects.is_backfilled(*at));
         if let Some(neighbours) = self.neighbours.as_deref() {
             let find = |flavor, name: &Arc<str>| self.find_upstream(neighbours, flavor, name, as_of);
-            let passed_on = plan.excluded_by_upstreams(self.cronjob.flavor, &times.listed, &find);
+            let passed_on = plan.excluded_by_upstreams(self.cronjob.flavor, &times.listed, None, &find);
             times.listed.retain(|at| !passed_on.contains(at));
         }
         let Remainder { first, last, count } = Remainder::joined(times.unlisted, Remainder::of(&times.listed))?;

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use chrono::TimeDelta;
+
 use super::analysis::Analysis;
-use crate::model::{Uid, WallTime};
+use crate::model::{MAX_LISTED, Uid, WallTime, later_of};
 use crate::plan::{RequestKind, RunRequest, UpstreamState};
 use crate::query::{AsOf, CronJobSnapshot, Evidence};
 
@@ -63,14 +65,81 @@ fn any_within(times: &[WallTime], range: &RangeInclusive<WallTime>) -> bool {
     times.get(times.partition_point(|at| at < range.start())).is_some_and(|at| at <= range.end())
 }
 
+/// The runs of a dependent that lose inputs because a CronJob up its chain skips some times.
+pub(crate) struct SkipEffect {
+    pub(crate) dependent: CronJobSnapshot,
+    pub(crate) skipped: BTreeSet<WallTime>,
+    pub(crate) with_fewer_inputs: BTreeSet<WallTime>,
+}
+
+impl SkipEffect {
+    /// Takes in that `upstream` skips `times`.
+    fn add(&mut self, as_of: AsOf, upstream: &CronJobSnapshot, times: &[WallTime]) {
+        let (plan, supplier) = (self.dependent.plan(as_of), upstream.as_upstream(as_of));
+        let (Ok(own), Ok(upstream_runs)) = (plan.pending_runs(), supplier.plan.pending_runs()) else { return };
+        let Some(range) = self.dependent.range_following(as_of, upstream, times) else { return };
+        let is_skipped = |at: WallTime| times.binary_search(&at).is_ok();
+        for at in own.runs_between(*range.start() - TimeDelta::seconds(1), *range.end()).take(MAX_LISTED) {
+            let inputs = Vec::from_iter(supplier.input_times(&plan.need(at, None)).take(MAX_LISTED));
+            if !inputs.iter().any(|input| is_skipped(*input)) {
+                continue;
+            }
+            if inputs.iter().all(|input| is_skipped(*input) || upstream_runs.is_listed(*input)) {
+                self.skipped.insert(at);
+            } else {
+                self.with_fewer_inputs.insert(at);
+            }
+        }
+    }
+}
+
 impl CronJobSnapshot {
-    /// From the first to the last past time of this dependent whose window holds one of an upstream's `inputs`.
-    pub(crate) fn range_following(&self, as_of: AsOf, inputs: &[WallTime]) -> Option<RangeInclusive<WallTime>> {
+    /// The range of this dependent's times that have one of the `times` of `upstream` among their inputs. It may reach into
+    /// the future.
+    pub(crate) fn range_following(
+        &self,
+        as_of: AsOf,
+        upstream: &Self,
+        times: &[WallTime],
+    ) -> Option<RangeInclusive<WallTime>> {
         let plan = self.plan(as_of);
         let pending_runs = plan.pending_runs().ok()?;
-        let times = inputs.iter().filter_map(|input| pending_runs.first_time_from(*input));
-        let past = Vec::from_iter(times.filter(|at| *at <= as_of.now));
-        Some(*past.iter().min()?..=*past.iter().max()?)
+        let first = pending_runs.first_time_from(*times.first()?)?;
+        // The last of `times` is an input of the run whose window holds it, and of all runs before its successor.
+        let successor = upstream.plan(as_of).time_after(*times.last()?).unwrap_or(WallTime::MAX_UTC);
+        let last = later_of(successor - TimeDelta::seconds(1), pending_runs.first_time_from(*times.last()?));
+        Some(first..=last)
+    }
+
+    /// What it means for the direct and indirect dependents if this CronJob skips `times`, which are in order.
+    pub(crate) fn effects_of_skipping(&self, as_of: AsOf, times: Vec<WallTime>) -> Vec<SkipEffect> {
+        let mut skipped = BTreeMap::from([(self.cronjob.uid.clone(), times)]);
+        let mut effects = Vec::new();
+        for dependent in levels(with_descendants(vec![self.clone()])).into_iter().flatten() {
+            let mut effect = SkipEffect { dependent, skipped: BTreeSet::new(), with_fewer_inputs: BTreeSet::new() };
+            for upstream in effect.dependent.upstreams() {
+                if let Some(times) = skipped.get(&upstream.cronjob.uid) {
+                    effect.add(as_of, &upstream, times);
+                }
+            }
+            effect.with_fewer_inputs.retain(|at| !effect.skipped.contains(at));
+            skipped.entry(effect.dependent.cronjob.uid.clone()).or_insert(effect.skipped.iter().copied().collect());
+            effects.push(effect);
+        }
+        effects
+    }
+
+    /// The backfills that `--cancel` withdraws: the open ones, and those whose runs are active.
+    pub(crate) fn unfinished_backfills(&self) -> Vec<RunRequest> {
+        let history = self.cronjob.history.get();
+        let is_unfinished = |request: &&RunRequest| {
+            history
+                .progress(&request.id)
+                .is_none_or(|progress| !progress.done || progress.owed_times().next().is_some())
+        };
+        let ranges =
+            self.cronjob.policy().requests.iter().filter(|request| request.range.is_some() && !request.is_cancelled);
+        ranges.filter(|request| request.kind != RequestKind::Dismiss).filter(is_unfinished).cloned().collect()
     }
 
     /// The backfills that have runs left to start.
@@ -121,10 +190,17 @@ impl CronJobSnapshot {
         times.filter(needs_input).map(|(at, _)| at).collect()
     }
 
-    /// The time of `upstream` for which the next run of the backfill `request` waits, if it does.
-    pub(crate) fn awaited_input(&self, as_of: AsOf, request: &RunRequest, upstream: &Self) -> Option<WallTime> {
+    /// The time of `upstream` for which the run for `at` waits, if it does. `request` is the kind of its request, unless it
+    /// is a scheduled run.
+    pub(crate) fn awaited_input(
+        &self,
+        as_of: AsOf,
+        at: WallTime,
+        request: Option<RequestKind>,
+        upstream: &Self,
+    ) -> Option<WallTime> {
         let neighbours = self.neighbours.as_deref()?;
-        let need = self.plan(as_of).need(*self.times_left(as_of, request).first()?, Some(request.kind));
+        let need = self.plan(as_of).need(at, request);
         let find = |flavor, name: &Arc<str>| self.find_upstream(neighbours, flavor, name, as_of);
         let upstream = upstream.as_upstream(as_of);
         upstream.awaited_time(&need).filter(|_| upstream.state(&need, &find) == UpstreamState::Awaited)

@@ -145,6 +145,9 @@ impl Analysis<'_> {
                 (RunOutcome::Waiting, None)
             } else if !can_start {
                 (RunOutcome::Skipped, no_start)
+            } else if no_start.is_none() && pending_runs.held_by_freeze_until(self.now).is_some() {
+                let message = Some(text::WAITS_FOR_FREEZE.to_owned());
+                return Run { message, ..Run::new(at, RunOutcome::Waiting, RunSource::Inferred) };
             } else if no_start.is_none() && pending_runs.is_frozen(self.now) {
                 (RunOutcome::Skipped, Some(NoStart::new(Reason::Calendar, None, RunSource::Inferred)))
             } else {

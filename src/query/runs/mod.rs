@@ -4,6 +4,7 @@
 //! them with the controller's own `Plan`. Most of this works without a run history too, so every run names its source.
 
 pub(super) mod analysis;
+mod backfills;
 pub(super) mod calendar;
 pub(super) mod chains;
 pub(super) mod evidence;

@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 
 use super::analysis::Analysis;
 use crate::model::{MAX_LISTED, Outstanding, StoredHistory, WallTime};
-use crate::plan::{Budget, RequestKind, RunRequest, Upstream};
+use crate::plan::{RequestKind, RunRequest, Upstream};
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Run, RunBy, RunOutcome, RunSource, text};
 
 /// The outstanding times of a CronJob, as `-o json` prints them.
@@ -124,11 +124,8 @@ impl Analysis<'_> {
     /// The times of the open backfill `request` that it has yet to start.
     pub(in crate::query) fn times_left(&self, request: &RunRequest) -> Vec<WallTime> {
         let through = self.history().progress(&request.id).and_then(|progress| progress.through);
-        let (Ok(pending_runs), Some(range)) = (self.plan.pending_runs(), request.range) else { return Vec::new() };
         match (request.kind, request.resolved_range(self.zone)) {
-            (RequestKind::Run, _) => {
-                pending_runs.backfill_times(range, through, &mut Budget::full()).unwrap_or_default()
-            }
+            (RequestKind::Run, _) => self.plan.rest_of(request, self.history()),
             (RequestKind::Failed, Some(range)) => {
                 self.outstanding.times_within(range).filter(|at| Some(*at) > through).collect()
             }
@@ -142,7 +139,7 @@ impl Analysis<'_> {
         let doubtful_runs = self.recorded.iter().filter(|run| run.may_have_done_work() && !self.is_manual(run));
         let mut times = Vec::from_iter(doubtful_runs.map(|run| run.scheduled_time));
         times.extend(self.times_with_unknown_result());
-        if let Some(&(first, last)) = self.history().log.dropped_doubtful.as_deref() {
+        if let Some(&(first, last)) = self.history().log.may_be_done.as_deref() {
             times.extend(self.outstanding.times_within(first..=last));
         }
         let would_run_again =
@@ -171,7 +168,7 @@ impl Analysis<'_> {
                 time(at)
             );
         }
-        match self.history().log.dropped_doubtful.as_deref() {
+        match self.history().log.may_be_done.as_deref() {
             Some(&(first, last)) if first < last => {
                 format!(
                     "Some runs for the times from {} to {} may have done their work: {EITHER}",

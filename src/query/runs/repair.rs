@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::analysis::Analysis;
 use super::waiting::LONGEST_CHAIN;
 use crate::model::{ALL_TIME, Repair, Uid, WallTime};
-use crate::query::{AsOf, CronJobSnapshot, Evidence};
+use crate::query::{AsOf, CronJobSnapshot, Evidence, Neighbours};
 
 /// What a CronJob and the chain above it need.
 #[derive(Default)]
@@ -17,16 +17,23 @@ pub(in crate::query) struct ChainRepair {
     pub(in crate::query) upstreams: Vec<Arc<str>>,
     /// The CronJobs that it leaves out, each with a sentence about a run that may have done its work.
     pub(in crate::query) doubts: Vec<(Arc<str>, String)>,
+    /// The arguments of the upstreams with outstanding times that another controller runs.
+    pub(in crate::query) released: Vec<String>,
     /// For each visited CronJob, whether its dependents are repaired together with it.
     visited: BTreeMap<Uid, bool>,
 }
 
 impl ChainRepair {
     /// Returns whether the CronJob of `analysis`, or one that it waits for, needs a repair.
-    fn visit(&mut self, analysis: &Analysis<'_>) -> bool {
+    ///
+    /// The snapshots of the upstreams have no neighbours of their own, or the analysis of each would follow the chain again.
+    fn visit(&mut self, analysis: &Analysis<'_>, neighbours: Option<&dyn Neighbours>) -> bool {
         let (cronjob, is_upstream) = (&analysis.snapshot.cronjob, !self.visited.is_empty());
         self.visited.insert(cronjob.uid.clone(), false);
-        let follows_repair = self.visit_upstreams(analysis);
+        let follows_repair = neighbours.is_some_and(|neighbours| self.visit_upstreams(analysis, neighbours));
+        if is_upstream && !analysis.is_ours() {
+            self.released.push(cronjob.arguments());
+        }
         let oldest = analysis.oldest_to_repeat();
         if let Some(at) = analysis.time_that_may_be_done(ALL_TIME).filter(|_| oldest.is_some()) {
             self.doubts.push((cronjob.key.name.clone(), analysis.describe_doubt(at)));
@@ -34,7 +41,7 @@ impl ChainRepair {
             // `--with-dependents` leaves out a paused CronJob. It is named if the advice is for its own user.
             let is_own_pause = !is_upstream && analysis.snapshot.current_pause(analysis.as_of()).is_some();
             if !follows_repair || is_own_pause {
-                let has_dependents = !analysis.snapshot.dependents().is_empty();
+                let has_dependents = is_upstream || !analysis.snapshot.dependents().is_empty();
                 let root =
                     Repair::of(cronjob.key.name.clone(), cronjob.flavor, cronjob.api_flag(), has_dependents, oldest);
                 self.command = Some(self.command.take().into_iter().fold(root, Repair::joined));
@@ -49,8 +56,9 @@ impl ChainRepair {
         needs_repair
     }
 
-    fn visit_upstreams(&mut self, analysis: &Analysis<'_>) -> bool {
-        let upstreams = analysis.snapshot.upstreams();
+    fn visit_upstreams(&mut self, analysis: &Analysis<'_>, neighbours: &dyn Neighbours) -> bool {
+        let snapshot = analysis.snapshot;
+        let upstreams = Vec::from_iter(snapshot.after().iter().filter_map(|name| snapshot.upstream(neighbours, name)));
         if upstreams.is_empty() || self.visited.len() > LONGEST_CHAIN {
             return false;
         }
@@ -59,7 +67,7 @@ impl ChainRepair {
         for upstream in upstreams.iter().filter(|upstream| analysis.lacks_input(&times, &upstream.as_upstream(as_of))) {
             needs_repair |= match self.visited.get(&upstream.cronjob.uid) {
                 Some(&needs_repair) => needs_repair,
-                None => self.visit(&Analysis::new(upstream, as_of, analysis.evidence)),
+                None => self.visit(&Analysis::new(upstream, as_of, analysis.evidence), Some(neighbours)),
             };
         }
         needs_repair
@@ -82,7 +90,7 @@ impl Analysis<'_> {
 
     pub(in crate::query) fn chain_repair(&self) -> ChainRepair {
         let mut repair = ChainRepair::default();
-        repair.visit(self);
+        repair.visit(self, self.snapshot.neighbours.as_deref());
         repair
     }
 

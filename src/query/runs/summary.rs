@@ -117,6 +117,7 @@ impl Analysis<'_> {
             runs: &self.recorded,
             unrecorded,
             active: active.collect(),
+            held_backfills: self.held_backfills(),
             queue_moved: unrecorded.and_then(|run| self.queue_moved(run)),
             succeeded: self.history().succeeded_with(jobs()),
             outstanding: &self.outstanding,

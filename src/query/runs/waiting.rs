@@ -11,7 +11,7 @@ use chrono::TimeDelta;
 use super::analysis::Analysis;
 use crate::health::{GRACE, HealthReason, assess};
 use crate::model::{Flavor, ObjectKey, Reason, SkipCause, WallTime, earlier_of};
-use crate::plan::{Budget, RequestKind, Upstream, UpstreamObstacle, upstream_apis};
+use crate::plan::{Budget, Prospect, RequestKind, RunRequest, Upstream, UpstreamObstacle, upstream_apis};
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Health, Neighbours, PoolState, Run, RunOutcome, text};
 
 /// How many upstreams are followed.
@@ -23,6 +23,22 @@ const LONGEST_WAIT: TimeDelta = TimeDelta::hours(1);
 /// How long a run may wait for an upstream that has no visible problem. Most problems show much sooner, by the
 /// upstream's own limits.
 const LONGEST_ROUTINE_WAIT: TimeDelta = TimeDelta::hours(24);
+
+/// A run that waits or has waited for an upstream.
+pub(super) struct Waiter {
+    /// Its scheduled time.
+    pub(super) at: WallTime,
+    /// The kind of its request, unless it is a scheduled run.
+    pub(super) request: Option<RequestKind>,
+    /// Since when it could have started.
+    pub(super) due: WallTime,
+}
+
+impl Waiter {
+    fn scheduled(at: WallTime) -> Self {
+        Self { at, request: None, due: at }
+    }
+}
 
 /// The state of the CronJob at the end of a chain of waits.
 struct Root {
@@ -207,15 +223,20 @@ impl Analysis<'_> {
             }
             return run;
         }
+        let at = if run.outcome == RunOutcome::Waiting { self.first_in_line(run.last_time()) } else { run.last_time() };
+        self.with_end_of_chain(neighbours, run, &Waiter::scheduled(at))
+    }
+
+    /// Adds the chain to `run`, which names its first upstream, and describes the end of that chain.
+    pub(super) fn with_end_of_chain(&self, neighbours: &dyn Neighbours, mut run: Run, waiter: &Waiter) -> Run {
         let Some(first) = run.waits_for.first().cloned() else { return run };
-        let is_current = run.outcome == RunOutcome::Waiting;
+        let (name, is_current) = (&self.cronjob.key.name, run.outcome == RunOutcome::Waiting);
         let mut chain = vec![first];
-        let waiting = if is_current { self.first_in_line(run.last_time()) } else { run.last_time() };
-        let Some((mut root, _)) = self.follow_chain(neighbours, &mut chain, waiting, is_current) else {
+        let Some((mut root, _)) = self.follow_chain(neighbours, &mut chain, waiter, is_current) else {
             return run;
         };
         if is_current && root.problem.is_none() {
-            let (limit, overdue) = root.limit(waiting);
+            let (limit, overdue) = root.limit(waiter.due);
             if limit <= self.now {
                 root = overdue;
             } else {
@@ -244,14 +265,44 @@ impl Analysis<'_> {
     fn backfill_as_root(&self, at: WallTime) -> Option<Root> {
         let history = self.history();
         let active = history.scheduling.requests.iter().find(|progress| progress.owed_times().any(|time| time == at));
-        let open = || self.plan.prospects(history).request_for(at, RequestKind::Run);
-        let id = active.map(|progress| progress.id.clone()).or_else(open)?;
+        let requested = || match self.plan.prospects(history).of(at) {
+            Some(Prospect::Repetition(id)) if self.outstanding.contains(at) => Some(id),
+            _ => self.plan.prospects(history).request_for(at, RequestKind::Run),
+        };
+        let id = active.map(|progress| progress.id.clone()).or_else(requested)?;
         let text = format!("has yet to run {} for its backfill run.{id}", text::time(at, self.zone));
-        Some(match self.assess().stuck {
-            Some(HealthReason { health, message, cause, .. }) => {
-                Root::problem(format!("{text}: {message}"), cause.unwrap_or_else(|| health.to_string()))
-            }
-            None => Root::harmless(text),
+        if let Some(HealthReason { health, message, cause, .. }) = self.assess().stuck {
+            return Some(Root::problem(format!("{text}: {message}"), cause.unwrap_or_else(|| health.to_string())));
+        }
+        // Only its own assessment has followed the chain further up.
+        if history.incident().stuck.as_ref().is_some_and(|stuck| stuck.request.as_ref() == Some(&id)) {
+            return Some(Root::problem(format!("{text}, which is stuck"), Health::Blocked.to_string()));
+        }
+        Some(Root::harmless(text))
+    }
+
+    /// Describes this CronJob as the end of a chain, if it owes the time `at` and nothing is going to run that.
+    /// `is_for_backfill` says that a backfill waits for it, to which the time's scheduled run may not matter.
+    fn debt_as_root(&self, at: WallTime, is_for_backfill: bool) -> Option<Root> {
+        let time = text::time(at, self.zone);
+        if !self.is_ours() {
+            let is_requested = |backfill: &RunRequest| self.plan.rest_of(backfill, self.history()).contains(&at);
+            let is_owed = self.outstanding.may_contain(at)
+                || self.cronjob.erased_backfills(self.history()).iter().any(is_requested);
+            let text = format!("has had no success for {time}, and cannot run that time until it is adopted again");
+            return is_owed.then(|| Root::problem(text, "UpstreamReleased"));
+        }
+        if !is_for_backfill || !self.outstanding.may_contain(at) {
+            return None;
+        }
+        let last_run = self
+            .recorded
+            .iter()
+            .filter(|run| run.covers(at) && run.outcome.is_failure())
+            .max_by_key(|run| run.created());
+        Some(match last_run {
+            Some(run) => Root::problem_of("failed", run),
+            None => Root::problem(format!("has had no success for {time}"), "UpstreamIncomplete"),
         })
     }
 
@@ -259,22 +310,22 @@ impl Analysis<'_> {
     pub(in crate::query) fn time_needed_from_root(&self, run: &Run, waiting: WallTime) -> Option<WallTime> {
         let neighbours = self.snapshot.neighbours.as_deref()?;
         let mut chain = vec![run.waits_for.first()?.clone()];
-        let (_, at) = self.follow_chain(neighbours, &mut chain, waiting, true)?;
+        let (_, at) = self.follow_chain(neighbours, &mut chain, &Waiter::scheduled(waiting), true)?;
         Some(at)
     }
 
     /// Appends to `chain` each further upstream that the last one waits for, and describes the end of the chain.
     /// Also returns the scheduled time that is needed there, or `None` if the first upstream cannot be found.
     ///
-    /// `waiting` is the scheduled time of our own run. `is_current` says that it is still waiting, and was not skipped.
+    /// `is_current` says that the `waiter` is still waiting, and was not skipped.
     fn follow_chain(
         &self,
         neighbours: &dyn Neighbours,
         chain: &mut Vec<Arc<str>>,
-        waiting: WallTime,
+        waiter: &Waiter,
         is_current: bool,
     ) -> Option<(Root, WallTime)> {
-        let (mut at, mut need) = (waiting, self.plan.need(waiting, None));
+        let (mut at, mut need) = (waiter.at, self.plan.need(waiter.at, waiter.request));
         let mut snapshot = self.snapshot.upstream(neighbours, chain.first()?)?;
         loop {
             let upstream = Analysis::new(&snapshot, self.as_of(), self.evidence);
@@ -285,7 +336,8 @@ impl Analysis<'_> {
             at = supplier.awaited_time(&need).unwrap_or(at);
             if is_current
                 && supplier.counts_periods(&need)
-                && let Some(root) = upstream.backfill_as_root(at)
+                && let Some(root) =
+                    upstream.backfill_as_root(at).or_else(|| upstream.debt_as_root(at, waiter.request.is_some()))
             {
                 return Some((root, at));
             }
@@ -315,7 +367,7 @@ impl Analysis<'_> {
             }
             let root = upstream.describe_as_root(needed.as_ref(), unrecorded.as_ref(), is_current);
             let is_idle = is_current && needed.is_none() && root.problem.is_none();
-            if is_idle && let Some(not_due) = self.not_due(&upstream, at, waiting) {
+            if is_idle && let Some(not_due) = self.not_due(&upstream, at, waiter.due) {
                 return Some((not_due, at));
             }
             return Some((root, at));

@@ -72,6 +72,11 @@ fn admit(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns, due: Missed)
         return None;
     }
     skip_before(cx, pending_runs, at);
+    if let Some(end) = pending_runs.held_by_freeze_until(cx.inputs.time) {
+        cx.drafts.memory.runs.journal.set_blocked(None);
+        cx.outputs.requeue_by(Some(end).filter(|end| *end < WallTime::MAX_UTC));
+        return None;
+    }
     if !follows_upstreams(cx, pending_runs, at) {
         return None;
     }
@@ -138,7 +143,7 @@ pub(super) fn skip_for(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns
 fn skip_by_policy(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns) -> bool {
     let Some(newest) = pending_runs.newest().filter(|at| !pending_runs.is_taken(*at)) else { return false };
     let Some(reason) = policy_reason(cx.inputs, cx.drafts, pending_runs, newest) else { return false };
-    if reason == Reason::Calendar && pending_runs.candidate(&mut Budget::full()).is_some() {
+    if matches!(reason, Reason::Calendar | Reason::NotAfter) && pending_runs.candidate(&mut Budget::full()).is_some() {
         return false;
     }
     match pending_runs.oldest_to_catch_up(&mut Budget::full()).filter(|_| reason != Reason::Failures) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use chrono::SubsecRound;
 
 use super::drafts::Drafts;
+use super::gaps::account_for_unseen_edit;
 use super::inputs::Inputs;
 use super::outputs::Outputs;
 use super::persist::on_history_contested;
@@ -73,6 +74,10 @@ fn load_drafts(cx: &mut PhaseContext<'_, '_>) {
         runs.journal.edit_lazily().reports.address(route, now.trunc_subsecs(0));
     }
     runs.forget_future(*now, base.status.last_schedule_time);
+    if schedule.is_new() {
+        account_for_unseen_edit(cx);
+    }
+    let schedule = &mut cx.drafts.memory.schedule;
     if schedule.is_new() && !Arc::ptr_eq(cached, base) {
         schedule.follow(cached, cx.inputs.edit.as_deref(), *local, *now);
     }

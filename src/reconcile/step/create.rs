@@ -228,6 +228,7 @@ fn on_created(cx: &mut PhaseContext<'_, '_>, starting: Starting<'_>, response: R
             let message = format!("Created job {} for request {id}", job.key.name);
             cx.outputs.emit(EventType::Normal, "SuccessfulCreate", message);
             record_requested(cx.inputs, cx.drafts, run, &job);
+            cx.drafts.children.push(job.clone());
             cx.drafts.memory.writes.on_created(job, cx.inputs.now);
             return Continue(LaunchStep::Done);
         }
@@ -253,6 +254,10 @@ fn on_created(cx: &mut PhaseContext<'_, '_>, starting: Starting<'_>, response: R
         RunId::Manual(id) | RunId::Backfill(id, _) => {
             let message = format!("Cannot create the Job for request {id}: {}", failure.message);
             cx.outputs.emit(EventType::Warning, "FailedCreate", message);
+            // An unreachable webhook gives a 500.
+            if !failure.is_retriable() || failure.code == 500 {
+                cx.drafts.memory.runs.journal.set_backfill_rejected(id, &failure.message.rejection(), cx.inputs.time);
+            }
             // The scheduled runs go on, unless the requested run may have got a Job after all.
             let error = StepError::of(&failure);
             if is_unconfirmed {

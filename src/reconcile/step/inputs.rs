@@ -50,6 +50,7 @@ pub(super) struct Inputs<'a> {
     pub(super) backlog_since: Option<WallTime>,
     pub(super) first_pods_requested_at: Box<[(Uid, WallTime)]>,
     pub(super) left_behind: Option<Arc<Job>>,
+    pub(super) predecessor: Option<Arc<CronJobObject>>,
     pub(super) route: Option<Box<NotificationRoute>>,
 }
 
@@ -78,6 +79,7 @@ impl<'a> Inputs<'a> {
             backlog_since,
             first_pods_requested_at,
             left_behind,
+            predecessor,
             route,
         } = context;
         Self {
@@ -103,6 +105,7 @@ impl<'a> Inputs<'a> {
             backlog_since,
             first_pods_requested_at,
             left_behind,
+            predecessor,
             route,
         }
     }

@@ -19,19 +19,19 @@ use crate::model::{
     ALL_TIME, FinishedRun, HISTORY_ANNOTATION, JobResult, Loss, MAX_SERIES, Outstanding, Owed, Reason, Role, RunKey,
     SkippedRuns, UnreadableField, WallTime, later_of, minute_of, unix_minutes,
 };
-use crate::plan::{PendingRuns, Prospect, RequestKind, RunId, RunRequest, fingerprint};
+use crate::plan::{PassedTimes, PendingRuns, Prospect, RequestKind, RunId, RunRequest, fingerprint};
 use crate::reconcile::journal::Journal;
 
 /// How many owed times are examined for [`Owed::former_gap_s`], from the newest one back.
 const GAPS_EXAMINED: usize = 200;
 
-fn edit_outstanding(inputs: &Inputs<'_>, journal: &mut Journal, change: impl FnOnce(&mut Outstanding)) {
+pub(super) fn edit_outstanding(inputs: &Inputs<'_>, journal: &mut Journal, change: impl FnOnce(&mut Outstanding)) {
     let mut set = inputs.plan.outstanding_in(journal.history());
     change(&mut set);
     journal.set_outstanding(set);
 }
 
-fn owed_of(cx: &PhaseContext<'_, '_>) -> Option<Arc<Owed>> {
+pub(super) fn owed_of(cx: &PhaseContext<'_, '_>) -> Option<Arc<Owed>> {
     cx.drafts.history().log.owed.clone()
 }
 
@@ -102,14 +102,18 @@ pub(super) fn pass_over(
     until: WallTime,
 ) {
     let Some(owed) = owed_of(cx).filter(|_| wants_every_time(cx)) else { return };
-    let runs = &mut cx.drafts.memory.runs;
     let mut times = pending_runs.passed_times(since, until, owed.paused_since());
-    // A change freeze and an upstream skip a run only when it is about to start.
-    let is_excluded = |at| runs.blocked_by(at).is_some_and(|cause| cause.reason.is_exclusion());
+    // An upstream skips a run only when it is about to start.
+    let is_excluded = |at| cx.drafts.memory.runs.blocked_by(at).is_some_and(|cause| cause.reason.is_exclusion());
     times.listed.retain(|at| !owed.completed.contains(*at) && !is_excluded(*at));
-    let coordinator = cx.drafts.coordinator.as_ref().filter(|_| !times.listed.is_empty());
-    let passed_on = coordinator.map(|it| it.excluded_by_upstreams(&cx.inputs.plan, &times.listed)).unwrap_or_default();
-    runs.journal.edit_owed(|owed| {
+    owe_passed(cx, pending_runs, times);
+}
+
+/// Makes the `times` owed that have got no scheduled run, unless an upstream excludes them.
+pub(super) fn owe_passed(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns, times: PassedTimes) {
+    let passed_on = excluded_by_upstreams(cx, &times.listed, None);
+    let journal = &mut cx.drafts.memory.runs.journal;
+    journal.edit_owed(|owed| {
         owed.passed.add(times.listed.into_iter().filter(|at| !passed_on.contains(at)));
         // The entries of these times have another reason, so the dependents have to look further up the chain.
         // After an edit, they ask for times of the new schedule, which can lie anywhere before the next old one.
@@ -120,7 +124,19 @@ pub(super) fn pass_over(
     });
     if let Some(unlisted) = times.unlisted {
         let loss = Loss::missed(RunKey::scheduled(unlisted.last), cx.inputs.now);
-        edit_outstanding(cx.inputs, &mut runs.journal, |set| set.add_unlisted(unlisted, loss));
+        edit_outstanding(cx.inputs, journal, |set| set.add_unlisted(unlisted, loss));
+    }
+}
+
+/// Those of `times` whose inputs an upstream excludes. `request` is the kind of their request, if they have one.
+pub(super) fn excluded_by_upstreams(
+    cx: &PhaseContext<'_, '_>,
+    times: &[WallTime],
+    request: Option<RequestKind>,
+) -> BTreeSet<WallTime> {
+    match &cx.drafts.coordinator {
+        Some(coordinator) if !times.is_empty() => coordinator.excluded_by_upstreams(&cx.inputs.plan, times, request),
+        _ => BTreeSet::new(),
     }
 }
 
@@ -172,12 +188,12 @@ pub(super) fn is_owed_by(cx: &PhaseContext<'_, '_>, run: &FinishedRun, is_new: b
     is_owed && !is_called_off(cx, id, run)
 }
 
-/// Whether a user has deleted the unfinished Job of `run` after removing its request `id`. Only the leader that saw the
+/// Whether a user has deleted the unfinished Job of `run` after cancelling its request `id`. Only the leader that saw the
 /// Job running can tell that from a deletion by the controller.
 fn is_called_off(cx: &PhaseContext<'_, '_>, id: &Arc<str>, run: &FinishedRun) -> bool {
     let backfill = RunId::Backfill(id.clone(), run.at);
     run.result == JobResult::Unknown
-        && cx.inputs.request_of(&backfill).is_none()
+        && cx.inputs.request_of(&backfill).is_some_and(|request| request.is_cancelled)
         && cx.drafts.memory.writes.has_seen_running(&backfill)
 }
 
@@ -196,7 +212,8 @@ pub(super) fn on_failed(cx: &mut PhaseContext<'_, '_>, run: &FinishedRun) {
 
 /// Takes in that a scheduled run or a backfill has succeeded for the time `at`.
 pub(super) fn on_succeeded(cx: &mut PhaseContext<'_, '_>, at: WallTime) {
-    let is_pending = Some(at) > passed_through(cx);
+    let accounted = cx.drafts.history().log.owed.as_ref().and_then(|owed| owed.accounted);
+    let is_pending = Some(at) > accounted.or(passed_through(cx));
     let journal = &mut cx.drafts.memory.runs.journal;
     if journal.history().log.outstanding.as_ref().is_some_and(|set| set.contains(at)) {
         edit_outstanding(cx.inputs, journal, |set| set.remove(at));
@@ -213,7 +230,7 @@ pub(super) fn on_succeeded(cx: &mut PhaseContext<'_, '_>, at: WallTime) {
 }
 
 /// The newest time that the schedule has started or passed over.
-fn passed_through(cx: &PhaseContext<'_, '_>) -> Option<WallTime> {
+pub(super) fn passed_through(cx: &PhaseContext<'_, '_>) -> Option<WallTime> {
     cx.drafts.status.last_schedule_time().max(cx.drafts.history().skipped_through(cx.inputs.now))
 }
 
@@ -245,7 +262,7 @@ pub(super) fn review_owed(cx: &mut PhaseContext<'_, '_>) {
     missed.extend(kept.passed.take_excess(MAX_SERIES));
     missed.extend(kept.started.take_excess(MAX_SERIES));
     let through = passed_through(cx);
-    if let Some(through) = through {
+    if let Some(through) = owed.accounted.or(through) {
         kept.completed.remove(&(WallTime::MIN_UTC..=through));
     }
 

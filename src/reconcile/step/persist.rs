@@ -10,6 +10,7 @@ use super::backlog::{fall_behind, has_delayed_next_run};
 use super::coordination::settle_queue;
 use super::cronjob_of;
 use super::drafts::Drafts;
+use super::gaps::{account_for_gap, advance_accounted};
 use super::inputs::Inputs;
 use super::observed::pass_write_gate;
 use super::outputs::Outputs;
@@ -137,16 +138,17 @@ fn hides_passed_times(inputs: &Inputs<'_>, drafts: &Drafts<'_>) -> bool {
             > stored.skipped_through(inputs.now).max(inputs.base.status.last_schedule_time)
 }
 
-/// Completes the owed times of a CronJob that no other controller runs. The backlog of an edited schedule must be in the
+/// Completes the owed times of the CronJob. The backlog of an edited schedule must be in the
 /// same write as its cutoff, even if the reconcile has stopped early or the adoption has a lapse.
 pub(super) fn store_debts(cx: &mut PhaseContext<'_, '_>) {
     if cx.drafts.history().log.owed.is_none() || cx.inputs.base.deleting {
         return;
     }
-    if cx.inputs.role(cx.drafts.memory) == Role::Observes {
-        cx.drafts.memory.schedule.take_replaced();
+    if cx.inputs.role(cx.drafts.memory) != Role::Runs {
+        account_for_gap(cx);
     }
     skip_replaced_schedule(cx);
+    advance_accounted(cx);
     review_owed(cx);
 }
 
@@ -261,7 +263,7 @@ fn history_snapshot(inputs: &Inputs<'_>, drafts: &mut Drafts<'_>) -> Option<Arc<
         .and_then(|pending_runs| pending_runs.next_run(&mut drafts.budget));
     let observed_schedule = (inputs.role(drafts.memory) == Role::Observes).then(|| fingerprint(&inputs.base));
     let (marked, fit) = (inputs.is_beside_built_in(), fitter(inputs));
-    drafts.memory.runs.journal.snapshot(next, marked, observed_schedule, fit)
+    drafts.memory.runs.journal.snapshot(&inputs.base.key, next, marked, observed_schedule, fit)
 }
 
 /// Returns the CronJob to continue with.

@@ -12,7 +12,7 @@ use super::drafts::Drafts;
 use super::inputs::Inputs;
 use super::phase::PhaseContext;
 use super::requested::can_store_history;
-use crate::model::{Adoption, Role};
+use crate::model::{Adoption, Role, RunRequestProgress};
 use crate::plan::{PREFIX, PolicyProblem, ProblemKind};
 use crate::reconcile::edits::ScheduleState;
 use crate::reconcile::ledger::RunLedger;
@@ -70,6 +70,11 @@ fn find_problems(inputs: &Inputs<'_>, drafts: &Drafts<'_>) -> Vec<(&'static str,
         inputs.plan.errors().map(|error| ("InvalidAnnotation", format!("No run starts until this is fixed: {error}")));
     let warnings = inputs.plan.warnings().take(MOST_WARNINGS).map(|problem| warning(&problem));
     let mut problems: Vec<_> = errors.chain(warnings).chain(limit_conflict(inputs, drafts)).collect();
+    if inputs.base.needs_every_time() && !inputs.reads_history {
+        let effect = "a time without a success is not reported, and no dependent waits for it";
+        let message = format!("{PREFIX}missed-runs is all, but the controller has --run-history=false. So {effect}");
+        problems.push(("HistoryNotStored", message));
+    }
     if history.scheduling.paused.is_some() {
         let message = format!(
             "Paused by {PREFIX}pause-after-failures. To resume, set the annotation {PREFIX}resume to a new value"
@@ -88,7 +93,8 @@ fn find_problems(inputs: &Inputs<'_>, drafts: &Drafts<'_>) -> Vec<(&'static str,
         .or_else(|| request_obstacle(inputs, drafts)),
         false => Some("it needs the run history, which is turned off or cannot be stored".to_owned()),
     };
-    let waiting = policy.requests.iter().filter(|request| history.progress(&request.id).is_none());
+    let is_unstarted = |id| history.progress(id).is_none_or(RunRequestProgress::is_only_accepted);
+    let waiting = policy.requests.iter().filter(|request| !request.is_cancelled && is_unstarted(&request.id));
     let message = |id| Some(("RequestWaiting", format!("{PREFIX}run.{id} has not started: {}", obstacle.as_ref()?)));
     problems.extend(waiting.filter_map(|request| message(&request.id)));
     problems

@@ -10,6 +10,7 @@ use super::deleted_of;
 use super::deletion_budget::DeletionBudget;
 use super::drafts::Drafts;
 use super::entries::{check_reference, list_active, list_unrecorded, on_referenced_job};
+use super::gaps::account_for_gap;
 use super::inputs::Inputs;
 use super::limits::report_lost_pause;
 use super::lookups::{on_found, on_lookup, on_started_lookup};
@@ -132,6 +133,7 @@ impl SyncStatus {
             Task::Reapply(additions) => {
                 list_active(cx);
                 cx.drafts.status.reapply(*additions);
+                account_for_gap(cx);
                 return None;
             }
             Task::CheckUnlisted(ref job) => ReconcileRequest::GetJob { key: job.key.clone() },
@@ -221,6 +223,7 @@ fn collect_jobs(cx: &mut PhaseContext<'_, '_>) -> RequestedRuns {
     }
     cx.drafts.children = children.into_iter().filter(|job| cx.inputs.is_child(job)).collect();
     list_active(cx);
+    account_for_gap(cx);
     list_unrecorded(cx);
     let requested = recover_requests(cx);
     // Record the outcomes of finished Jobs before the history limits delete any of them.

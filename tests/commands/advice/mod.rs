@@ -8,6 +8,7 @@
 mod chain;
 mod cluster;
 mod outstanding;
+mod overtaken;
 mod pauses;
 mod periods;
 mod pipelines;

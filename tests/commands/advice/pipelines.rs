@@ -13,11 +13,11 @@ use super::user::User;
 use crate::dashboard::served::assert_shows;
 
 const CHAIN: [&str; 3] = ["extract", "load", "report"];
-const DAILY: &str = "0 2 * * *";
+pub(super) const DAILY: &str = "0 2 * * *";
 const FOUR_DAYS: &str = "backfill extract --from 2026-01-01 --to 2026-01-04 --with-dependents";
-const REPAIR: &str = "backfill extract -n default --failed --with-dependents";
+pub(super) const REPAIR: &str = "backfill extract -n default --failed --with-dependents";
 
-fn member(name: &str, schedule: &str, after: Option<&str>) -> Value {
+pub(super) fn member(name: &str, schedule: &str, after: Option<&str>) -> Value {
     let mut cronjob = adopted(name, schedule);
     cronjob["metadata"]["annotations"] = json!({"cronjob-controller.dev/missed-runs": "all"});
     if let Some(after) = after {
@@ -26,19 +26,19 @@ fn member(name: &str, schedule: &str, after: Option<&str>) -> Value {
     cronjob
 }
 
-async fn start(cronjobs: impl IntoIterator<Item = Value>) -> User {
+pub(super) async fn start(cronjobs: impl IntoIterator<Item = Value>) -> User {
     let mut cluster = Cluster::with_cronjobs(Mode::Adopted, MissedRuns::All, cronjobs).await;
     cluster.pass(5).await;
     User::new(cluster)
 }
 
-async fn chain(schedule: &str) -> User {
+pub(super) async fn chain(schedule: &str) -> User {
     let upstreams = [None, Some("extract"), Some("load")];
     start(CHAIN.into_iter().zip(upstreams).map(|(name, after)| member(name, schedule, after))).await
 }
 
 /// `extract` has failed for the 2nd, and so that day is outstanding for the whole chain. The cause is still there.
-async fn chain_with_a_bad_day() -> User {
+pub(super) async fn chain_with_a_bad_day() -> User {
     let mut user = chain(DAILY).await;
     user.cluster.set_bad_times("extract", &days([2])).await;
     let output = user.expect(1, &format!("{FOUR_DAYS} --wait")).await;
@@ -50,17 +50,20 @@ async fn chain_with_a_bad_day() -> User {
     user
 }
 
-async fn outstanding(user: &mut User, name: &str) -> Vec<WallTime> {
+pub(super) async fn outstanding(user: &mut User, name: &str) -> Vec<WallTime> {
     let times = user.json(&format!("list {name}")).await["items"][0]["outstanding"]["times"].take();
     serde_json::from_value::<Option<_>>(times).unwrap().unwrap_or_default()
 }
 
-fn succeeded(user: &User, name: &str) -> Vec<WallTime> {
+pub(super) fn succeeded(user: &User, name: &str) -> Vec<WallTime> {
     user.cluster.successes_of(name).iter().map(|success| success.time).collect()
 }
 
+/// Whether it has a request that is not cancelled.
 fn has_request(user: &User, name: &str) -> bool {
-    user.cluster.cronjob(name)["metadata"]["annotations"].as_object().unwrap().keys().any(|key| key.contains("/run."))
+    let cronjob = user.cluster.cronjob(name);
+    let mut annotations = cronjob["metadata"]["annotations"].as_object().unwrap().iter();
+    annotations.any(|(key, value)| key.contains("/run.") && !value.as_str().unwrap().starts_with("cancelled "))
 }
 
 /// Each of `times` has succeeded once in the whole chain, and after its input.
@@ -318,7 +321,7 @@ async fn a_paused_cronjob_that_is_not_named_runs_only_with_consent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cancelling_stops_the_chain_after_its_root_has_finished_and_names_the_variables_of_failed_runs() {
+async fn cancelling_stops_the_chain_after_its_root_has_finished_and_keeps_the_variables_of_failed_runs() {
     let mut user = chain(DAILY).await;
     user.cluster.set_bad_times("load", &days([1])).await;
     user.expect(0, "backfill extract --from 2026-01-01 --to 2026-01-03 --with-dependents --env MODE=full").await;
@@ -327,13 +330,10 @@ async fn cancelling_stops_the_chain_after_its_root_has_finished_and_names_the_va
     }
     user.cluster.pass(10).await;
     let output = user.expect(0, "backfill extract --cancel").await;
-    assert_shows(&output, &["default/extract has no open backfill", "default/load backfill run.cli-"]);
-    assert_shows(
-        &output,
-        &["load -n default --from 2026-01-01T02:00:00Z --to 2026-01-02T02:00:00Z --failed --env MODE=full"],
-    );
+    assert_shows(&output, &["default/load backfill run.cli-"]);
     user.cluster.pass_until_idle().await;
     assert_eq!(CHAIN.map(|name| succeeded(&user, name).len()), [3, 1, 0]);
+    assert_shows(&user.expect(0, "backfill load --failed --dry-run").await, &["with --env MODE=full"]);
     user.cluster.end().await;
 }
 
@@ -341,7 +341,10 @@ async fn cancelling_stops_the_chain_after_its_root_has_finished_and_names_the_va
 async fn the_printed_command_stops_no_other_backfill_and_unknown_dependents_need_consent() {
     let mut user = chain(DAILY).await;
     assert_shows(&user.expect(0, "backfill extract --from 2026-01-01 --to 2026-01-20").await, &["--cancel"]);
-    assert!(!user.expect(0, "backfill extract --from 2026-02-01 --to 2026-02-02").await.contains("--cancel"));
+    let output = user.expect(0, "backfill extract --from 2026-02-01 --to 2026-02-02").await;
+    let stop = output.lines().find_map(|line| line.split_once("To stop it: ")).unwrap().1;
+    let withdrawn = user.expect(0, stop.split_once(' ').unwrap().1).await;
+    assert!(withdrawn.matches("withdrawn").count() == 1 && has_request(&user, "extract"), "{withdrawn}");
     user.cluster.sandbox().faults().install(Fault::refuse(403, None).on(Verb::List));
     assert_shows(&user.expect(1, "backfill extract --cancel").await, &["nothing was withdrawn"]);
     assert_shows(&user.expect(1, REPAIR).await, &["cannot list the CronJobs"]);

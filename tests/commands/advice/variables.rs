@@ -82,7 +82,7 @@ async fn the_requests_that_are_kept_leave_room_for_their_repetition() {
 
 #[tokio::test(start_paused = true)]
 async fn a_time_whose_variables_are_lost_is_repeated_only_with_new_ones() {
-    // The backfill is stopped before its last run has started, or after that.
+    // The request is erased before its last run has started, which leaves the rest outstanding too, or after that.
     for last_day in [20, 3] {
         let mut user = with_daily_cronjob().await;
         user.cluster.set_bad_times("task", &days([3])).await;
@@ -97,7 +97,7 @@ async fn a_time_whose_variables_are_lost_is_repeated_only_with_new_ones() {
         assert_shows(&user.expect(1, "backfill task --failed").await, &["no longer known", key]);
         assert_eq!(variables(&mut user).await, [""; 0]);
         user.expect(0, "backfill task --failed --env TARGET=scratch").await;
-        assert_eq!(variables(&mut user).await, ["TARGET=scratch"]);
+        assert_eq!(variables(&mut user).await, vec!["TARGET=scratch"; last_day as usize - 2]);
     }
 }
 

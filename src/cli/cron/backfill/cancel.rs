@@ -15,16 +15,23 @@ use crate::model::Uid;
 use crate::plan::RunRequest;
 use crate::query::{CronJobSnapshot, levels, with_descendants};
 
-pub(super) async fn execute(session: &Session, selection: &Selection, question: Question) -> anyhow::Result<()> {
+/// With an `id`, the CronJob's other backfills go on.
+pub(super) async fn execute(
+    session: &Session,
+    selection: &Selection,
+    id: Option<&str>,
+    question: Question,
+) -> anyhow::Result<()> {
     let root = session.snapshots_in_chains(selection).await?.pop().context("CronJob not found")?;
     warn_of_unknown_dependents(session, std::slice::from_ref(&root));
-    if root.open_backfills().is_empty() {
-        session.target(root.clone()).announce("has no open backfill");
+    if !root.unfinished_backfills().iter().any(|request| id.is_none_or(|id| *request.id == *id)) {
+        let which = id.map(|id| format!(" run.{id}")).unwrap_or_default();
+        session.target(root.clone()).announce(&format!("has no open backfill{which}"));
     } else if root.neighbours.is_none() {
         let text = "A dependent's backfill would then start without its input. Withdraw all the same?";
         question.ask(session, text, "nothing was withdrawn")?;
     }
-    let (members, requests) = affected_backfills(session, root);
+    let (members, requests) = affected_backfills(session, root, id);
     let (batch, mut withdrawn) = (Batch::new(session, members.len(), DoneLines::Hidden), Vec::new());
     let mut has_failed = false;
     // A dependent's backfill that stayed would start without its input.
@@ -56,12 +63,14 @@ pub(super) async fn execute(session: &Session, selection: &Selection, question: 
 fn affected_backfills(
     session: &Session,
     root: CronJobSnapshot,
+    id: Option<&str>,
 ) -> (Vec<CronJobSnapshot>, BTreeMap<Uid, Vec<RunRequest>>) {
     let (as_of, root_cronjob) = (session.as_of, root.cronjob.clone());
     // One command gives all its requests the same id. That of the root may have ended by now.
     let is_of_same_command = |request: &RunRequest| {
-        root_cronjob.history.get().progress(&request.id).is_some()
-            || root_cronjob.policy().requests.iter().any(|own| own.id == request.id)
+        let is_known_to_root = root_cronjob.history.get().progress(&request.id).is_some()
+            || root_cronjob.policy().requests.iter().any(|own| own.id == request.id);
+        is_known_to_root && id.is_none_or(|id| *request.id == *id)
     };
     let (mut members, mut affected, mut unstarted) = (Vec::new(), BTreeMap::new(), Times::new());
     for snapshot in levels(with_descendants(vec![root])).into_iter().flatten() {
@@ -72,7 +81,7 @@ fn affected_backfills(
                 inputs.is_some_and(|inputs| snapshot.backfill_needs(as_of, request, upstream, inputs))
             })
         };
-        let mut requests = snapshot.open_backfills();
+        let mut requests = snapshot.unfinished_backfills();
         requests.retain(|request| is_of_same_command(request) || waits(request));
         if requests.is_empty() {
             continue;

@@ -87,10 +87,8 @@ fn ranges_of_chain(
         if let Some(error) = target.snapshot.plan(session.as_of).pending_runs().err() {
             bail!("{}: {}", target.snapshot.cronjob, error.in_field());
         }
-        let upstreams = target.snapshot.upstreams();
-        let inputs = Vec::from_iter(upstreams.iter().filter_map(|it| times.get(&it.cronjob.uid)).flatten().copied());
         let own_range =
-            if uid == root_uid { Some(range.clone()) } else { target.snapshot.range_following(session.as_of, &inputs) };
+            if uid == root_uid { Some(range.clone()) } else { past_range_following(session, &target.snapshot, &times) };
         let own_times = match &own_range {
             Some(range) => {
                 actions::times_to_backfill(&target, range).with_context(|| target.snapshot.cronjob.to_string())?
@@ -107,4 +105,21 @@ fn ranges_of_chain(
         }
     }
     Ok((members, ranges))
+}
+
+/// The range of the past times of `dependent` that have one of the backfilled `times` of its upstreams among their inputs.
+fn past_range_following(
+    session: &Session,
+    dependent: &CronJobSnapshot,
+    times: &Times,
+) -> Option<RangeInclusive<WallTime>> {
+    let mut ranges = Vec::new();
+    for upstream in dependent.upstreams() {
+        let Some(inputs) = times.get(&upstream.cronjob.uid) else { continue };
+        ranges.extend(dependent.range_following(session.as_of, &upstream, inputs));
+    }
+    ranges.retain(|range| *range.start() <= session.as_of.now);
+    let first = ranges.iter().map(|range| *range.start()).min()?;
+    let last = ranges.iter().map(|range| *range.end()).max()?;
+    Some(first..=last.min(session.as_of.now))
 }

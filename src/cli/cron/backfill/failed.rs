@@ -13,6 +13,7 @@ use crate::cli::cron::session::Session;
 use crate::cli::terminal;
 use crate::client::{CommandReporter, Selection};
 use crate::model::{Environment, Uid};
+use crate::plan::Prospect;
 use crate::query::{CronJobSnapshot, levels, with_descendants};
 
 pub(super) struct Repetition {
@@ -28,6 +29,8 @@ struct Found {
     chosen: Vec<CronJobSnapshot>,
     /// Those whose outstanding times get no request.
     left_out: Vec<CronJobSnapshot>,
+    /// The dependents that have no outstanding time. Their scheduled runs may be waiting for the repair.
+    following: Vec<CronJobSnapshot>,
     times: Times,
     /// The chosen ones whose times are repeated with variables of earlier backfills.
     reusing: BTreeSet<Uid>,
@@ -37,10 +40,37 @@ pub(super) fn ask_about_variables(session: &Session, question: Question) -> anyh
     question.ask(session, "Run the outstanding times with these variables?", "nothing was started")
 }
 
+/// Adds the scheduled runs to `times` that wait for a time of the `chosen` CronJobs, directly or through others. Returns
+/// those of the `following` CronJobs that have such runs.
+fn add_waiting_runs(
+    session: &Session,
+    chosen: &[CronJobSnapshot],
+    mut following: Vec<CronJobSnapshot>,
+    times: &mut Times,
+) -> Vec<CronJobSnapshot> {
+    let (as_of, members) = (session.as_of, [chosen, &following].concat());
+    for dependent in levels(members).into_iter().flatten() {
+        let plan = dependent.plan(as_of);
+        let prospects = plan.prospects(plan.cronjob().history.get());
+        let mut waiting = Vec::new();
+        for upstream in dependent.upstreams() {
+            let Some(inputs) = times.get(&upstream.cronjob.uid) else { continue };
+            waiting.extend(dependent.times_needing(as_of, &upstream, inputs));
+        }
+        waiting.retain(|at| *at <= as_of.now && prospects.of(*at) == Some(Prospect::Scheduled));
+        if !waiting.is_empty() {
+            let own = times.entry(dependent.cronjob.uid.clone()).or_default();
+            *own = Vec::from_iter(BTreeSet::from_iter(own.iter().copied().chain(waiting)));
+        }
+    }
+    following.retain(|snapshot| times.contains_key(&snapshot.cronjob.uid));
+    following
+}
+
 impl Repetition {
     pub(super) async fn execute(&self, session: &Session, request: &RequestArgs) -> anyhow::Result<()> {
         let parameters = request.parameters();
-        let Found { chosen, mut left_out, times, reusing } = self.find(session, &parameters.env).await?;
+        let Found { chosen, mut left_out, following, mut times, reusing } = self.find(session, &parameters.env).await?;
         let left_out_count = left_out.len();
         if chosen.is_empty() {
             let other = if left_out.is_empty() { "" } else { "other " };
@@ -51,6 +81,8 @@ impl Repetition {
         } else if !reusing.is_empty() {
             ask_about_variables(session, self.question)?;
         }
+        let waiting =
+            if self.with_dependents { add_waiting_runs(session, &chosen, following, &mut times) } else { Vec::new() };
         let together = chosen.iter().map(|snapshot| snapshot.cronjob.uid.clone()).collect();
         let options = BackfillOptions { parameters, together, may_reuse_variables: reusing };
         let (batch, mut requested) = (Batch::new(session, chosen.len(), DoneLines::Hidden), Vec::new());
@@ -63,6 +95,7 @@ impl Repetition {
                 if result.is_some() { requested.push(snapshot) } else { left_out.push(snapshot) }
             }
         }
+        requested.extend(waiting);
         let end = async {
             wait::for_all(session, requested, left_out, &times).await?;
             ensure!(
@@ -120,6 +153,7 @@ impl Repetition {
             let (outstanding, uid) = (self.range.outstanding(session, &snapshot)?, snapshot.cronjob.uid.clone());
             let is_named = named.contains(&uid);
             if outstanding.is_empty() && !is_named {
+                found.following.push(snapshot);
                 continue;
             }
             found.times.insert(uid.clone(), outstanding.times().collect());

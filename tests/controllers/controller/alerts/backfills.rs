@@ -367,7 +367,7 @@ async fn check_calling_off(scene: Scene) {
     scene.until("08:01:00").await;
     scene.request("off", "2026-02-01..2026-02-03").await;
     scene.until("08:01:30").await;
-    scene.api.annotate(&scene.world, json!({"cronjob-controller.dev/run.off": null})).await;
+    scene.request("off", "cancelled 2026-02-01..2026-02-03").await;
     for (name, _) in scene.unfinished_jobs().await {
         scene.world.delete(BATCH.jobs(), "default", &name).await;
         scene.world.pass(Duration::from_secs(1)).await;

@@ -12,7 +12,7 @@ use crate::controller::world::run_of;
 const HOURLY: &str = "0 * * * *";
 
 impl Scene {
-    async fn delete_job(&self, name: &str) {
+    pub(super) async fn delete_job(&self, name: &str) {
         self.world.delete(self.api.jobs(), "default", name).await;
         self.world.pass(Duration::from_secs(2)).await;
     }
@@ -23,7 +23,7 @@ impl Scene {
         self.world.request(Method::PATCH, path, &json!({"status": {"active": null}})).await.unwrap();
     }
 
-    async fn remove_request(&self, id: &str) {
+    pub(super) async fn remove_request(&self, id: &str) {
         self.api.annotate(&self.world, json!({format!("cronjob-controller.dev/run.{id}"): null})).await;
     }
 
@@ -51,7 +51,7 @@ impl Scene {
     }
 }
 
-fn minutes(minutes: impl IntoIterator<Item = u32>) -> Vec<String> {
+pub(super) fn minutes(minutes: impl IntoIterator<Item = u32>) -> Vec<String> {
     minutes.into_iter().map(|minute| today(&format!("08:{minute:02}:00"))).collect()
 }
 
@@ -171,13 +171,12 @@ async fn an_edit_while_runs_wait_leaves_all_their_times_outstanding() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_removing_the_request_first_calls_off_the_deleted_job_of_a_backfill() {
-    for (removes_request, outstanding) in [(false, vec![BAD_DAY]), (true, vec![])] {
+async fn only_cancelling_the_request_first_calls_off_the_deleted_job_of_a_backfill() {
+    let (kept, cancelled) = (json!(day(3)), json!(format!("cancelled {}", day(3))));
+    for (request, outstanding) in [(kept, vec![BAD_DAY]), (Value::Null, vec![BAD_DAY]), (cancelled, vec![])] {
         let scene = Scene::after_success().await;
         scene.request("one", &day(3)).await;
-        if removes_request {
-            scene.remove_request("one").await;
-        }
+        scene.api.annotate(&scene.world, json!({"cronjob-controller.dev/run.one": request})).await;
         scene.delete_job(&scene.unfinished_jobs().await[0].0).await;
         scene.until("08:05:00").await;
         assert_eq!(scene.outstanding().await, outstanding);
@@ -189,7 +188,7 @@ async fn only_removing_the_request_first_calls_off_the_deleted_job_of_a_backfill
 async fn a_new_leader_does_not_take_the_deletion_of_the_old_one_for_a_call_off() {
     let mut scene = Scene::after_run(annotated(daily(json!({})), "max-duration", "5m"), "Complete").await;
     scene.request("one", &day(3)).await;
-    scene.remove_request("one").await;
+    scene.request("one", &format!("cancelled {}", day(3))).await;
     scene.until("08:05:50").await;
     scene.fail_writes(500);
     scene.until("08:06:20").await;

@@ -1,10 +1,9 @@
 //! Runs that are due before a change freeze, and would start during it.
 
-use cronjob_controller::cli::Listing;
 use cronjob_controller::sandbox::call::Verb;
 use cronjob_controller::sandbox::faults::Fault;
 use http::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Crowd, HOURLY};
 use crate::controller::apis::APIS;
@@ -22,11 +21,6 @@ impl Crowd {
     async fn add_freeze(&self, start: &str, duration: &str) {
         let event = format!("BEGIN:VEVENT\nDTSTART:20260301T{start}00Z\nDURATION:{duration}\nEND:VEVENT");
         self.add_calendar(&format!("BEGIN:VCALENDAR\n{event}\nEND:VCALENDAR")).await;
-    }
-
-    async fn listed(&self, name: &str) -> Value {
-        let listing = Listing::read(self.sandbox.client(), self.clock.wall()).await.unwrap();
-        listing.items.into_iter().find(|item| item["name"] == name).unwrap()
     }
 }
 
@@ -77,7 +71,7 @@ async fn a_pool_slot_that_comes_in_a_freeze_goes_to_the_next_waiter() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_run_is_caught_up_in_a_freeze_or_after_it() {
+async fn no_run_is_caught_up_in_a_freeze_and_only_the_backlog_of_missed_runs_all_after_it() {
     for (missed_runs, is_outage) in [("latest", false), ("latest", true), ("all", false), ("all", true)] {
         let mut crowd = Crowd::new(APIS[0]);
         crowd.add_freeze("0910", "PT30M").await;
@@ -91,22 +85,29 @@ async fn no_run_is_caught_up_in_a_freeze_or_after_it() {
         if is_outage {
             crowd.start();
         }
+        crowd.until("09:39:00").await;
+        assert_eq!(crowd.order(), "", "{missed_runs} {is_outage}");
+        if missed_runs == "all" {
+            assert_eq!(crowd.listed("deploy").await["health"], "Waiting", "{is_outage}");
+        }
         crowd.until("09:45:00").await;
         crowd.kill().await;
         crowd.start();
-        crowd.until("09:59:00").await;
-        assert_eq!(crowd.order(), "", "{missed_runs} {is_outage}");
-        let skipped = crowd.outcomes("deploy");
-        assert!(skipped.last().unwrap().ends_with("Calendar"), "{missed_runs} {is_outage}: {skipped:?}");
         crowd.until("10:02:00").await;
-        assert_eq!(crowd.order(), "deploy");
+        if missed_runs == "all" {
+            assert_eq!(crowd.starts_of("deploy"), [100, 100, 120], "{is_outage}");
+            assert_eq!(crowd.history("deploy")["problem"], json!(null), "{is_outage}");
+        } else {
+            assert_eq!(crowd.starts_of("deploy"), [120], "{is_outage}");
+            assert!(crowd.outcomes("deploy").contains(&"09:00 Calendar".to_owned()), "{is_outage}");
+        }
         crowd.end().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_newer_time_in_a_freeze_does_not_hold_the_runs_to_catch_up() {
-    for (upstream_takes, expected) in [("70m", "08:00 Calendar"), ("90m", "08:00 succeeded")] {
+    for (upstream_takes, start_min) in [("70m", 80), ("90m", 90)] {
         let crowd = Crowd::new(APIS[0]);
         crowd.add_freeze("0850", "PT30M").await;
         crowd.add("build", DAILY, upstream_takes, json!({})).await;
@@ -118,8 +119,8 @@ async fn a_newer_time_in_a_freeze_does_not_hold_the_runs_to_catch_up() {
         crowd.until("09:50:00").await;
         let mut outcomes = crowd.outcomes("deploy");
         outcomes.sort();
-        assert_eq!(outcomes[0], expected, "{outcomes:?}");
-        assert_eq!(crowd.order(), if expected.ends_with("Calendar") { "build" } else { "build deploy" });
+        assert_eq!(outcomes, ["08:00 succeeded", "09:00 Calendar"]);
+        assert_eq!(crowd.starts_of("deploy"), [start_min]);
         crowd.end().await;
     }
 }
@@ -203,4 +204,20 @@ async fn a_run_that_has_replaced_a_job_starts_after_its_deadline_but_not_in_a_fr
         assert_eq!(crowd.outcomes("frozen"), ["08:00 replaced", "08:05 Calendar"]);
         crowd.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_that_waits_for_the_end_of_a_freeze_holds_no_backfill_and_no_slot() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add_freeze("0810", "P2D").await;
+    crowd.add("first", DAILY, "30m", json!({"pool": "db=1"})).await;
+    crowd.add("frozen", "1 8 * * *", "1m", json!({"pool": "db=1", "calendar": "days", "missed-runs": "all"})).await;
+    crowd.add("last", "2 8 * * *", "1m", json!({"pool": "db=1"})).await;
+    crowd.until("08:40:00").await;
+    crowd.annotate("frozen", json!({"run.old": "2026-02-02..2026-02-02"})).await;
+    crowd.until("08:50:00").await;
+    assert_eq!(crowd.order(), "first last frozen");
+    crowd.pass_until("2026-03-03T08:20:00Z").await;
+    assert_eq!(crowd.starts_of("frozen"), [40, 48 * 60 + 10], "{}", crowd.history("frozen"));
+    crowd.end().await;
 }

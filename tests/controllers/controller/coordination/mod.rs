@@ -1,7 +1,9 @@
 //! The annotations `pool` and `after`.
 
 mod after;
+mod deploys;
 mod freezes;
+mod inputs;
 mod periods;
 mod pools;
 
@@ -9,6 +11,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cronjob_controller::cli::Listing;
 use cronjob_controller::clock::Clock;
 use cronjob_controller::sandbox::store::{Change, Store};
 use cronjob_controller::sandbox::tap::{Served, Tap};
@@ -167,6 +170,17 @@ impl<W: Deref<Target = World>> Crowd<W> {
             format!("{} {outcome}{after}", &run["at"].as_str().unwrap()[11..16])
         };
         self.history(name)["runs"].as_array().into_iter().flatten().map(entry).collect()
+    }
+
+    async fn listed(&self, name: &str) -> Value {
+        let listing = Listing::read(self.sandbox.client(), self.clock.wall()).await.unwrap();
+        listing.items.into_iter().find(|item| item["name"] == name).unwrap()
+    }
+
+    /// The listed outstanding times, like `03-01T08:00`.
+    async fn outstanding(&self, name: &str) -> Vec<String> {
+        let times = self.listed(name).await["outstanding"]["times"].take();
+        times.as_array().into_iter().flatten().map(|at| at.as_str().unwrap()[5..16].to_owned()).collect()
     }
 
     fn message(&self, name: &str, reason: &str) -> String {

@@ -10,11 +10,11 @@ use super::{Crowd, HOURLY};
 use crate::controller::apis::{APIS, Api, today};
 use crate::controller::policies::restart;
 
-const DAILY: &str = "0 2 * * *";
-const TODAY: &str = "2026-03-01..2026-03-01";
+pub(super) const DAILY: &str = "0 2 * * *";
+pub(super) const TODAY: &str = "2026-03-01..2026-03-01";
 
 /// `report` runs after `etl`, which takes 10 minutes. Both are due hourly.
-async fn pair(api: Api, policy_of_report: &str) -> Crowd {
+pub(super) async fn pair(api: Api, policy_of_report: &str) -> Crowd {
     let crowd = Crowd::new(api);
     crowd.add("etl", HOURLY, "10m", json!({"missed-runs": "all"})).await;
     crowd.add("report", HOURLY, "1m", json!({"after": "etl", "missed-runs": policy_of_report})).await;
@@ -23,18 +23,18 @@ async fn pair(api: Api, policy_of_report: &str) -> Crowd {
 
 impl Crowd {
     /// The `etl` of 08:00 fails, and later ones succeed.
-    async fn fail_first_period(&self) {
+    pub(super) async fn fail_first_period(&self) {
         self.set_outcome("etl", "fail").await;
         self.until("08:30:00").await;
         self.set_outcome("etl", "complete").await;
     }
 
     /// When the Jobs of the CronJob `name` were created, in minutes since 08:00.
-    fn starts_of(&self, name: &str) -> Vec<i64> {
+    pub(super) fn starts_of(&self, name: &str) -> Vec<i64> {
         self.spans().iter().filter(|span| span.owner == name).map(|span| span.start / 60_000).collect()
     }
 
-    fn has_outstanding(&self, name: &str) -> bool {
+    pub(super) fn has_outstanding(&self, name: &str) -> bool {
         self.history(name)["outstanding"].get("times").is_some()
     }
 }
@@ -223,8 +223,8 @@ async fn an_edit_of_the_upstreams_schedule_releases_no_run() {
 async fn an_exclusion_is_passed_on_after_the_history_has_dropped_its_entry() {
     for (key, value) in [("exclude", "Sun 08:00..08:01"), ("pause-until", "2026-03-01T08:01")] {
         let crowd = Crowd::new(APIS[0]);
-        crowd.add("etl", "* * * * *", "5s", json!({"missed-runs": "all", key: value})).await;
-        crowd.add("report", "0,1 8 * * *", "1m", json!({"after": "etl", "missed-runs": "all"})).await;
+        crowd.add("etl", "* 8 * * *", "5s", json!({"missed-runs": "all", key: value})).await;
+        crowd.add("report", "0,1,59 8 * * *", "1m", json!({"after": "etl", "missed-runs": "all"})).await;
         crowd.edit("report", json!({"spec": {"suspend": true}})).await;
         crowd.until("08:20:30").await;
         crowd.annotate("etl", json!({key: null})).await;
@@ -353,7 +353,7 @@ async fn a_time_of_both_the_old_and_the_new_schedule_keeps_the_wider_window() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_excluded_time_is_not_outstanding_because_the_upstream_has_a_run_for_it() {
+async fn a_run_whose_newest_input_is_excluded_is_outstanding_if_an_earlier_one_is_lost() {
     let crowd = Crowd::new(APIS[0]);
     crowd.add("etl", "0 2,14 * * *", "10m", json!({})).await;
     crowd.add("report", "0 15 * * *", "1m", json!({"after": "etl"})).await;
@@ -366,8 +366,8 @@ async fn an_excluded_time_is_not_outstanding_because_the_upstream_has_a_run_for_
     crowd.annotate("etl", json!({"exclude": "Mon 14:00..14:30"})).await;
     crowd.annotate("report", json!({"run.day": "2026-02-02..2026-02-02"})).await;
     crowd.until("08:40:00").await;
-    assert_eq!((crowd.starts_of("report"), crowd.has_outstanding("report")), (vec![], false));
-    assert!(crowd.message("report", "RunSkipped").contains("it is excluded for CronJob etl"));
+    assert_eq!((crowd.starts_of("report"), crowd.has_outstanding("report")), (vec![], true));
+    assert!(crowd.message("report", "RunSkipped").contains("it needs an outstanding time of CronJob etl"));
     crowd.end().await;
 }
 
