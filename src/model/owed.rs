@@ -1,7 +1,7 @@
 //! [`Owed`]: what the run history stores about the scheduled times of a CronJob with `missed-runs: all`, besides the
 //! outstanding ones.
 //!
-//! A time is *owed* from the moment at which the controller starts it or passes over it, until a run for it succeeds or
+//! A time is *owed* from the moment at which it is started or passed over, until a run for it succeeds or
 //! a user dismisses it. An owed time is in this structure, among the [`Outstanding`](super::Outstanding) times, or among
 //! the active runs of a backfill's [`RunRequestProgress`](super::RunRequestProgress).
 
@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 
 use chrono::{SubsecRound, TimeDelta};
 
-use super::{TimeSet, WallTime, unix_minutes};
+use super::{Remainder, TimeSet, WallTime, unix_minutes};
 
 /// How many ranges of excluded times are kept.
 pub(crate) const MAX_EXCLUDED_RANGES: usize = 50;
@@ -45,6 +45,14 @@ pub(crate) struct Owed {
 pub(crate) struct FirstDue {
     pub(crate) at: WallTime,
     pub(crate) gap_s: u32,
+}
+
+impl FirstDue {
+    /// The times from this one up to `last`, for a schedule of which nothing else is known.
+    pub(crate) fn remainder_until(self, last: WallTime) -> Remainder {
+        let count = (last - self.at).num_seconds() / i64::from(self.gap_s.max(1)) + 1;
+        Remainder { first: self.at, last, count: count.try_into().unwrap_or(u32::MAX) }
+    }
 }
 
 /// The scheduled times that a policy has skipped, which the CronJobs that run after this one skip too.

@@ -3,7 +3,7 @@
 
 use crate::model::{Cutoff, History, Loss, Outstanding, Owed, Remainder, RunKey, WallTime};
 use crate::plan::pending_runs::PassedTimes;
-use crate::plan::{Budget, Plan, RunRequest};
+use crate::plan::{Budget, Plan, RunRequest, fingerprint};
 
 /// More times without any record than this become one remainder.
 const MOST_UNRECORDED: usize = 10;
@@ -73,6 +73,11 @@ impl Plan {
         let Some(owed) = history.log.owed.as_deref() else { return unsettled };
         unsettled.doubtful.extend(owed.started.times());
         unsettled.unstarted.extend(owed.passed.times());
+        if owed.schedule != fingerprint(&self.cronjob) {
+            // The schedule under which the later times were due is gone.
+            unsettled.unlisted = owed.first_due.filter(|due| due.at <= until).map(|due| due.remainder_until(until));
+            return unsettled;
+        }
 
         let PassedTimes { mut listed, unlisted } = self.unaccounted(owed, self.cutoff_in(history), until);
         listed.retain(|at| !owed.completed.contains(*at));

@@ -3,7 +3,7 @@
 //! record.
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::recorded;
 use crate::client::Leader;
@@ -137,6 +137,8 @@ pub(crate) struct Analysis<'a> {
     pub(crate) recorded: Vec<Run>,
     /// See [`Plan::outstanding`].
     pub(in crate::query) outstanding: Outstanding,
+    /// The result of [`Self::newest_unrecorded`], which follows the whole chain of upstreams.
+    pub(super) unrecorded: OnceLock<Option<Run>>,
 }
 
 impl<'a> Analysis<'a> {
@@ -162,6 +164,7 @@ impl<'a> Analysis<'a> {
             pending_runs,
             candidate,
             recorded,
+            unrecorded: OnceLock::new(),
         };
         for index in 0..analysis.recorded.len() {
             analysis.recorded[index].outstanding = analysis.outstanding_of(&analysis.recorded[index]);

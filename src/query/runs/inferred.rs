@@ -84,6 +84,10 @@ impl Analysis<'_> {
 
     /// The run of the newest scheduled time that has passed, if there is no record of it.
     pub(crate) fn newest_unrecorded(&self) -> Option<Run> {
+        self.unrecorded.get_or_init(|| self.infer_newest()).clone()
+    }
+
+    fn infer_newest(&self) -> Option<Run> {
         let pending_runs = self.pending_runs.as_ref().ok()?;
         let at = pending_runs.newest()?;
         if self.is_recorded(at) {

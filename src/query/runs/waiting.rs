@@ -165,6 +165,12 @@ impl CronJobSnapshot {
 }
 
 impl Analysis<'_> {
+    /// See [`CronJobSnapshot::as_upstream`]. This does not build the plan again.
+    fn as_upstream(&self) -> Upstream {
+        let jobs = self.snapshot.jobs.clone().unwrap_or_default();
+        Upstream { flavor: self.snapshot.cronjob.flavor, plan: self.plan.clone(), jobs }
+    }
+
     /// Why an upstream keeps the run for `at` from starting, judged from the upstreams' current state. `request` is the
     /// kind of its request, unless it is a scheduled run.
     pub(in crate::query) fn upstream_obstacle(
@@ -332,7 +338,7 @@ impl Analysis<'_> {
             if !is_current && upstream.plan.lost_to_clock_change(at).is_some() {
                 return Some((Root::harmless("had no run, because the clocks went forward"), at));
             }
-            let supplier = snapshot.as_upstream(self.as_of());
+            let supplier = upstream.as_upstream();
             at = supplier.awaited_time(&need).unwrap_or(at);
             if is_current
                 && supplier.counts_periods(&need)

@@ -10,9 +10,7 @@ use chrono::{SubsecRound, TimeDelta};
 use super::owed::{edit_outstanding, on_succeeded, owe_passed, owed_of, passed_through, started_without_job};
 use super::phase::PhaseContext;
 use super::skips::{EXAMINED, skip_through};
-use crate::model::{
-    FinishedRun, FirstDue, Job, JobResult, Loss, Owed, Reason, Remainder, Role, RunKey, WallTime, unix_minutes,
-};
+use crate::model::{FinishedRun, FirstDue, Job, JobResult, Loss, Owed, Reason, Role, RunKey, WallTime, unix_minutes};
 use crate::plan::{Budget, PassedTimes, PendingRuns, RunId, Unsettled, fingerprint};
 use crate::reconcile::margins::CLOCKS_DIFFER_BY;
 
@@ -229,7 +227,7 @@ pub(super) fn make_outstanding(cx: &mut PhaseContext<'_, '_>, times: &Unsettled)
 pub(super) fn account_for_unseen_edit(cx: &mut PhaseContext<'_, '_>) {
     let (base, now) = (&cx.inputs.base, cx.inputs.now.trunc_subsecs(0));
     let Some(owed) = owed_of(cx).filter(|owed| owed.schedule != fingerprint(base)) else { return };
-    let Some(FirstDue { at: first, gap_s }) = owed.first_due.filter(|due| due.at <= now) else { return };
+    let Some(due) = owed.first_due.filter(|due| due.at <= now) else { return };
     if !base.needs_every_time() || !base.policy().errors.is_empty() {
         return;
     }
@@ -238,15 +236,14 @@ pub(super) fn account_for_unseen_edit(cx: &mut PhaseContext<'_, '_>) {
     if is_seen && !has_gap {
         return;
     }
-    let count = (now - first).num_seconds() / i64::from(gap_s.max(1)) + 1;
-    let is_still_scheduled = cx.inputs.plan.time_after(first - TimeDelta::seconds(1)) == Some(first);
-    if count == 1 && is_still_scheduled {
+    let remainder = due.remainder_until(now);
+    let is_still_scheduled = cx.inputs.plan.time_after(due.at - TimeDelta::seconds(1)) == Some(due.at);
+    if remainder.count == 1 && is_still_scheduled {
         return;
     }
-    let unlisted = Some(Remainder { first, last: now, count: count.try_into().unwrap_or(u32::MAX) });
-    make_outstanding(cx, &Unsettled { unlisted, ..Unsettled::default() });
+    make_outstanding(cx, &Unsettled { unlisted: Some(remainder), ..Unsettled::default() });
     cx.drafts.memory.runs.journal.edit_owed(|owed| {
         owed.accounted = owed.accounted.max(base.status.last_schedule_time);
-        (owed.first_due, owed.former_gap_s) = (None, owed.former_gap_s.max(gap_s));
+        (owed.first_due, owed.former_gap_s) = (None, owed.former_gap_s.max(due.gap_s));
     });
 }

@@ -35,10 +35,10 @@ async fn a_stuck_backfill_does_not_hide_the_failure_of_a_scheduled_run() {
     scene.until("08:10:05").await;
     scene.exceed_quota();
     scene.request("one", &day(3)).await;
-    scene.until("08:15:00").await;
+    scene.until("08:13:00").await;
     scene.end_jobs(Jobs::Kept, |_| true).await;
     scene.until("08:17:00").await;
-    assert_eq!(scene.chat(), ["is stuck", "failed"], "{}", scene.api.history(&scene.world));
+    assert_eq!(scene.chat(), ["is stuck", "failed"]);
     scene.end().await;
 }
 

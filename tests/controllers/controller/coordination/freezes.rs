@@ -217,7 +217,7 @@ async fn a_backlog_that_waits_for_the_end_of_a_freeze_holds_no_backfill_and_no_s
     crowd.annotate("frozen", json!({"run.old": "2026-02-02..2026-02-02"})).await;
     crowd.until("08:50:00").await;
     assert_eq!(crowd.order(), "first last frozen");
-    crowd.pass_until("2026-03-03T08:20:00Z").await;
-    assert_eq!(crowd.starts_of("frozen"), [40, 48 * 60 + 10], "{}", crowd.history("frozen"));
+    crowd.pass_until("2026-03-03T08:40:00Z").await;
+    assert_eq!(crowd.starts_of("frozen"), [40, 48 * 60 + 31], "the times in the freeze are skipped");
     crowd.end().await;
 }

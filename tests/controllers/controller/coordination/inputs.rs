@@ -70,7 +70,7 @@ async fn a_repair_that_is_stuck_does_not_hold_the_later_runs_of_a_dependent() {
     crowd.until("10:10:00").await;
     crowd.sandbox.faults().install(Fault::refuse(403, None).on(Verb::Create).resource("batch", "jobs"));
     crowd.until("10:20:00").await;
-    assert_eq!(crowd.outcomes("report"), ["08:00 succeeded", "09:00 Dependency etl"], "{}", crowd.history("etl"));
+    assert_eq!(crowd.outcomes("report"), ["08:00 succeeded", "09:00 Dependency etl"]);
     crowd.end().await;
 }
 
