@@ -39,6 +39,19 @@ pub(crate) fn has_output_policy(template: &JobTemplate) -> bool {
     all
 }
 
+/// The names and the values of the variables that `template` sets in plain text.
+pub(crate) fn plain_variables(template: &JobTemplate) -> Vec<(String, String)> {
+    let mut variables = Vec::new();
+    edit_containers(template.spec_json.as_deref().unwrap_or_default(), |container| {
+        for variable in elements(container.get_mut("env")) {
+            if let (Some(name), Some(value)) = (variable["name"].as_str(), variable["value"].as_str()) {
+                variables.push((name.to_owned(), value.to_owned()));
+            }
+        }
+    });
+    variables
+}
+
 /// Whether a string or a field name anywhere in `spec_json` is exactly `value`.
 pub(crate) fn names_value(spec_json: &str, value: &str) -> bool {
     spec_json.contains(&Value::from(value).to_string())

@@ -9,12 +9,14 @@ use std::ops::Deref;
 use std::sync::OnceLock;
 
 use super::event::{CUT, LONGEST_MESSAGE_BYTES};
-use crate::mask::Mask;
+use crate::mask::{MASKED, Mask};
 use crate::util::pattern::whole_characters;
 use crate::util::text::prefix;
 
 /// How much is kept beyond the part that is shown, so that a secret at the cut is still recognized.
 const BYTES_AFTER_CUT: usize = 400;
+/// A shorter value is likely to be part of other words.
+const SHORTEST_SECRET_BYTES: usize = 4;
 
 /// A message that dereferences to its masked and shortened form. It has no `From`, so that each caller has to say
 /// whose words they are.
@@ -56,6 +58,19 @@ impl ClusterText {
     pub(crate) fn set_mask(&mut self, mask: &Mask) {
         if let Source::Cluster(received) = &mut self.0 {
             received.mask = mask.clone();
+            received.masked.take();
+        }
+    }
+
+    /// Masks `value` wherever the message has it, if that of a variable with this `name` counts as a secret.
+    pub(crate) fn mask_variable(&mut self, name: &str, value: &str) {
+        let Source::Cluster(received) = &mut self.0 else { return };
+        if value.len() < SHORTEST_SECRET_BYTES || !received.original.contains(value) {
+            return;
+        }
+        let assignment = format!("{name}={value}");
+        if received.mask.apply(&assignment, &[]) != assignment {
+            received.original = received.original.replace(value, MASKED).into();
             received.masked.take();
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::ManagedBy;
 use crate::api::{
     ResourceKind, decode_cronjob_object, decode_job, decode_job_object, delete_body, finalizer_patch, history_patch,
-    new_job_body, status_and_history_patch, wire,
+    new_job_body, plain_variables, status_and_history_patch, wire,
 };
 use crate::cluster::{ApiClient, Check, Handover, Lane, Objects, Patch, Received, RequestKind, Ticket};
 use crate::model::{
@@ -91,6 +91,7 @@ impl Calls {
             ReconcileRequest::CreateJob(new) => {
                 let body = move || Ok(new_job_body(self.flavor, new, self.managed_by.of(new)));
                 let created = objects(Jobs).create(&new.cronjob.key.namespace, body).await;
+                let created = created.map_err(|failure| without_secrets_of(new, failure));
                 ReconcileResponse::Job(self.job(created).and_then(|job| created_for(new, job)))
             }
             ReconcileRequest::DeleteJob { key, uid, foreground } => {
@@ -200,6 +201,17 @@ fn for_run_of(job: &Job, purpose: &'static str, lane: Lane, group: RequestGroup)
 
 fn cronjob(received: Result<Received, ApiFailure>) -> Result<Arc<CronJobObject>, ApiFailure> {
     received?.decode(decode_cronjob_object).map(Arc::new)
+}
+
+/// An admission policy may quote the value of a variable of `new` without its name.
+fn without_secrets_of(new: &NewJob, mut failure: ApiFailure) -> ApiFailure {
+    for (name, value) in &new.env {
+        failure.message.mask_variable(name, value);
+    }
+    for (name, value) in plain_variables(&new.cronjob.spec.template) {
+        failure.message.mask_variable(&name, &value);
+    }
+    failure
 }
 
 /// Checks that the response to a create request is the Job that was requested. If a webhook has renamed the Job of a
