@@ -2,11 +2,12 @@
 
 use serde_json::json;
 
+use super::ping::SHORT_RESPONSE_TIMEOUT;
 use super::target::Target;
 use crate::mask::Mask;
 use crate::model::WallTime;
 use crate::plan::{CANCELLED, PREFIX, RequestKind, RunRequest};
-use crate::query::{CronJobRecord, text};
+use crate::query::{CronJobRecord, RunBy, text};
 
 /// Cancels `requests`, and returns once the run history has each run that they have started.
 pub(crate) async fn withdraw(target: &mut Target<'_>, requests: &[RunRequest]) -> anyhow::Result<()> {
@@ -23,7 +24,15 @@ pub(crate) async fn withdraw(target: &mut Target<'_>, requests: &[RunRequest]) -
     };
     target.refresh().await?;
     target.update(make_patch).await?;
-    // The controller may be starting a run at this moment. It stores that start before it confirms a ping.
+    // The controller may be starting a run at this moment. It stores that start before it closes the request, and before
+    // it confirms a ping. A ping that is sent at once would conflict with the write that closes the request.
+    let are_closed = |live: &CronJobRecord| {
+        requests.iter().all(|request| live.history.get().progress(&request.id).is_some_and(|progress| progress.done))
+    };
+    let is_awaited = !target.is_dry_run() && target.cronjob().controller == RunBy::Ours;
+    if is_awaited && target.poll(SHORT_RESPONSE_TIMEOUT, are_closed).await? {
+        return Ok(());
+    }
     if !target.ping().await? {
         target.warn("cronjob-controller does not respond, so check with history whether one more run has started");
     }

@@ -17,7 +17,7 @@ use crate::query::RunBy;
 /// failover.
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long to wait for a response for any other CronJob.
-const SHORT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const SHORT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Target<'_> {
     /// Returns whether our controller is reconciling the CronJob.
