@@ -63,8 +63,9 @@ impl Facts<'_> {
 
     /// The run of `last_loss` if its time is still outstanding, or else the last one of which that is true.
     fn run_with_outstanding_time(&self, last_loss: &Loss) -> Option<&Run> {
+        let has_lost = |run: &Run| !matches!(run.outcome, RunOutcome::Running | RunOutcome::Succeeded);
         if self.outstanding.may_contain(last_loss.run.at)
-            && let Some(run) = self.runs.iter().find(|run| run.is(&last_loss.run) && run.outcome != RunOutcome::Running)
+            && let Some(run) = self.runs.iter().find(|run| run.is(&last_loss.run) && has_lost(run))
         {
             return Some(run);
         }

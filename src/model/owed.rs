@@ -48,10 +48,22 @@ pub(crate) struct FirstDue {
 }
 
 impl FirstDue {
-    /// The times from this one up to `last`, for a schedule of which nothing else is known.
-    pub(crate) fn remainder_until(self, last: WallTime) -> Remainder {
-        let count = (last - self.at).num_seconds() / i64::from(self.gap_s.max(1)) + 1;
-        Remainder { first: self.at, last, count: count.try_into().unwrap_or(u32::MAX) }
+    /// This time and the later ones up to `until`, if the schedule keeps its distance.
+    pub(crate) fn times_until(self, until: WallTime) -> impl Iterator<Item = WallTime> {
+        let later = move |at: &WallTime| at.checked_add_signed(self.gap());
+        std::iter::successors(Some(self.at), later).take_while(move |at| *at <= until)
+    }
+
+    /// The same times as a remainder, or `None` if there are none.
+    pub(crate) fn remainder_until(self, until: WallTime) -> Option<Remainder> {
+        let gap_s = self.gap().num_seconds();
+        let later = (self.at <= until).then(|| (until - self.at).num_seconds() / gap_s)?;
+        let last = self.at + TimeDelta::seconds(later * gap_s);
+        Some(Remainder { first: self.at, last, count: (later + 1).try_into().unwrap_or(u32::MAX) })
+    }
+
+    fn gap(self) -> TimeDelta {
+        TimeDelta::seconds(self.gap_s.max(1).into())
     }
 }
 

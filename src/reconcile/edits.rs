@@ -43,9 +43,13 @@ impl Edit {
         })
     }
 
+    pub(super) fn is_of(&self, cronjob: &CronJob) -> bool {
+        self.uid == cronjob.uid
+    }
+
     /// Whether it has changed the schedule of `cronjob` that had this `fingerprint`.
     pub(super) fn began_at(&self, cronjob: &CronJob, fingerprint: u32) -> bool {
-        self.uid == cronjob.uid && self.from == fingerprint
+        self.is_of(cronjob) && self.from == fingerprint
     }
 }
 
@@ -126,7 +130,7 @@ impl ScheduleState {
         if !cronjob.policy().errors.is_empty() {
             return;
         }
-        let edit = edit.filter(|edit| edit.uid == cronjob.uid);
+        let edit = edit.filter(|edit| edit.is_of(cronjob));
         if let Some(edit) = edit.filter(|_| self.is_new()) {
             *self = Self::with_cutoff(edit.previous.map(|at| Cutoff { at, pending: None }));
             self.switch(cronjob, edit.before.clone(), local, edit.at);

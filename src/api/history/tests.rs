@@ -159,7 +159,7 @@ fn the_last_miss_is_kept_after_its_entry_is_dropped() {
 #[test]
 fn copied_newer_and_corrupt_histories_are_distinguished() {
     let decode = |text: &str| decode_history(text, &"other".into());
-    assert_eq!(decode(VERSION_1), StoredHistory::Copied);
+    assert_eq!(decode(VERSION_1), StoredHistory::Copied(None));
     assert_eq!(decode(r#"{"v":2,"uid":"other","runs":"anything"}"#), StoredHistory::Newer);
     for text in ["", "null", "{}", r#"{"v":1,"uid":"other","runs":[{"result":"failed"}]}"#] {
         assert!(matches!(decode(text), StoredHistory::Corrupt(_)), "{text}");

@@ -75,7 +75,7 @@ impl Plan {
         unsettled.unstarted.extend(owed.passed.times());
         if owed.schedule != fingerprint(&self.cronjob) {
             // The schedule under which the later times were due is gone.
-            unsettled.unlisted = owed.first_due.filter(|due| due.at <= until).map(|due| due.remainder_until(until));
+            unsettled.unlisted = owed.first_due.and_then(|due| due.remainder_until(until));
             return unsettled;
         }
 

@@ -17,13 +17,14 @@ impl Analysis<'_> {
 
     fn held_backfill(&self, request: &RunRequest) -> Option<HeldBackfill> {
         let open = self.history().progress(&request.id)?.open.as_deref()?;
-        if open.rejected.is_none() && self.snapshot.after().is_empty() {
+        let rejected = open.rejected.as_ref().filter(|_| !self.awaits_next_attempt(request));
+        if rejected.is_none() && self.snapshot.after().is_empty() {
             return None;
         }
         let at = self.next_time(request)?;
         let run = Run { request: Some(request.id.clone()), ..Run::new(at, RunOutcome::Waiting, RunSource::Inferred) };
         let subject = format!("The backfill run.{} cannot start {}", request.id, text::time(at, self.zone));
-        if let Some((since, error)) = &open.rejected {
+        if let Some((since, error)) = rejected {
             let message = Some(format!("{subject}: the Job could not be created: {error}"));
             let root_cause = Some(Reason::CreateFailed.as_str().to_owned());
             return Some(HeldBackfill { run: Run { message, root_cause, ..run }, since: *since });
@@ -37,6 +38,15 @@ impl Analysis<'_> {
         let mut run = self.with_end_of_chain(neighbours, run, &Waiter { at, request: Some(request.kind), due: since });
         run.message = run.message.map(|message| format!("{subject}: {message}"));
         Some(HeldBackfill { run, since })
+    }
+
+    /// Whether an active Job may keep the backfill `request` from trying again, and it is not reported as stuck yet. Its
+    /// last rejection then says nothing about the present.
+    fn awaits_next_attempt(&self, request: &RunRequest) -> bool {
+        let stuck = self.history().incident().stuck.as_ref();
+        let is_reported = stuck.is_some_and(|stuck| stuck.request.as_ref() == Some(&request.id));
+        let blocker = self.plan.blocker(self.running().filter_map(|run| run.job_name.as_deref()));
+        !is_reported && !request.force && blocker.is_some()
     }
 
     /// The time that the open backfill `request` starts next.

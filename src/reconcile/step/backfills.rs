@@ -82,7 +82,7 @@ fn owe_rest(cx: &mut PhaseContext<'_, '_>, backfill: &RunRequest) {
     edit_outstanding(cx.inputs, journal, |set| set.add(rest, loss));
     let (first, last) = (cx.inputs.local_time(first), cx.inputs.local_time(last));
     let message = format!(
-        "{PREFIX}run.{} was removed before its end, so its times from {first} to {last} are outstanding",
+        "{PREFIX}run.{} was removed or became invalid before its end, so its times from {first} to {last} are outstanding",
         backfill.id
     );
     cx.outputs.warn("RunSkipped", message, None);

@@ -1,6 +1,6 @@
 //! Keeps [`Owed::accounted`], and makes the wanted times owed that have passed without this controller's doing: while
-//! another controller ran the CronJob, while its history could not be written, or under a schedule that was edited while
-//! no replica ran.
+//! another controller ran the CronJob, while its history could not be written, or under a schedule whose edit no
+//! reconcile has seen.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,9 @@ use chrono::{SubsecRound, TimeDelta};
 use super::owed::{edit_outstanding, on_succeeded, owe_passed, owed_of, passed_through, started_without_job};
 use super::phase::PhaseContext;
 use super::skips::{EXAMINED, skip_through};
-use crate::model::{FinishedRun, FirstDue, Job, JobResult, Loss, Owed, Reason, Role, RunKey, WallTime, unix_minutes};
+use crate::model::{
+    FinishedRun, FirstDue, Job, JobResult, Loss, Owed, Reason, Remainder, Role, RunKey, WallTime, unix_minutes,
+};
 use crate::plan::{Budget, PassedTimes, PendingRuns, RunId, Unsettled, fingerprint};
 use crate::reconcile::margins::CLOCKS_DIFFER_BY;
 
@@ -222,28 +224,38 @@ pub(super) fn make_outstanding(cx: &mut PhaseContext<'_, '_>, times: &Unsettled)
     }
 }
 
-/// Makes a remainder of the times that were due under the stored schedule, if that was edited while no replica ran. Call
-/// it before the actor takes in its first schedule.
+/// If no reconcile has seen an edit of the schedule, makes a remainder of those times of the stored one that nothing else
+/// accounts for. Call it before the actor takes in its first schedule.
 pub(super) fn account_for_unseen_edit(cx: &mut PhaseContext<'_, '_>) {
-    let (base, now) = (&cx.inputs.base, cx.inputs.now.trunc_subsecs(0));
+    let (base, plan) = (&cx.inputs.base, &cx.inputs.plan);
     let Some(owed) = owed_of(cx).filter(|owed| owed.schedule != fingerprint(base)) else { return };
-    let Some(due) = owed.first_due.filter(|due| due.at <= now) else { return };
-    if !base.needs_every_time() || !base.policy().errors.is_empty() {
+    let Some(due) = owed.first_due.filter(|_| base.needs_every_time() && base.policy().errors.is_empty()) else {
         return;
-    }
-    let has_gap = base.status.last_schedule_time > owed.accounted;
-    let is_seen = cx.inputs.edit.as_ref().is_some_and(|edit| edit.began_at(base, owed.schedule));
-    if is_seen && !has_gap {
-        return;
-    }
-    let remainder = due.remainder_until(now);
-    let is_still_scheduled = cx.inputs.plan.time_after(due.at - TimeDelta::seconds(1)) == Some(due.at);
-    if remainder.count == 1 && is_still_scheduled {
-        return;
-    }
-    make_outstanding(cx, &Unsettled { unlisted: Some(remainder), ..Unsettled::default() });
+    };
+    let edit = cx.inputs.edit.as_deref().filter(|edit| edit.is_of(base));
+    let until = match edit.filter(|edit| edit.began_at(base, owed.schedule)) {
+        // The watch has shown the old schedule, so its times after the last run are known.
+        Some(edit) => base.status.last_schedule_time.map_or(WallTime::MIN_UTC, |last_run| last_run.min(edit.at)),
+        None => cx.inputs.now,
+    };
+    let Some(whole) = due.remainder_until(until) else { return };
+
+    // The new schedule applies to the times after this one.
+    let cutoff = edit.map(|edit| edit.at).max(cx.drafts.memory.schedule.cutoff().map(|cutoff| cutoff.at));
+    let jobs = scheduled_jobs(cx);
+    let is_lost = |at: &WallTime| {
+        let is_still_scheduled = Some(*at) > cutoff && plan.time_after(*at - TimeDelta::seconds(1)) == Some(*at);
+        let is_excluded = plan.pending_runs().is_ok_and(|pending_runs| pending_runs.exclusion(*at).is_some());
+        let has_run = matches!(outcome_of(cx, &owed, &jobs, *at), Outcome::Succeeded | Outcome::Started);
+        !is_still_scheduled && !is_excluded && !has_run
+    };
+    let unlisted = if whole.count as usize > EXAMINED {
+        Some(whole)
+    } else {
+        Remainder::of(&Vec::from_iter(due.times_until(until).filter(is_lost)))
+    };
+    make_outstanding(cx, &Unsettled { unlisted, ..Unsettled::default() });
     cx.drafts.memory.runs.journal.edit_owed(|owed| {
-        owed.accounted = owed.accounted.max(base.status.last_schedule_time);
         (owed.first_due, owed.former_gap_s) = (None, owed.former_gap_s.max(due.gap_s));
     });
 }

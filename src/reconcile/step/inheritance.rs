@@ -12,7 +12,7 @@ use super::owed::{edit_outstanding, excluded_by_upstreams};
 use super::phase::PhaseContext;
 use super::requested::reject;
 use crate::model::{History, Loss, Outstanding, Owed, RunRequestProgress, StoredHistory, WallTime};
-use crate::plan::{Plan, RunId, Unsettled};
+use crate::plan::{CronJobObject, Plan, RunId, Unsettled};
 
 /// Prepares the first history of a CronJob, so that its first write has all of this.
 pub(super) fn begin_history(cx: &mut PhaseContext<'_, '_>) {
@@ -44,8 +44,13 @@ fn inherit(cx: &mut PhaseContext<'_, '_>) {
     let created = base.creation_time.unwrap_or(cx.inputs.now);
     // The schedule has the times after this one.
     let until = base.status.last_schedule_time.unwrap_or(created);
+    // The API server's clock may be ahead of ours.
+    let now = cx.inputs.now.max(created);
+    let plan_of = |cronjob: &Arc<CronJobObject>| {
+        Plan::of(cronjob.clone(), cx.inputs.plan.calendar().cloned(), cx.inputs.local, now)
+    };
     if let Some(predecessor) = &cx.inputs.predecessor {
-        let plan = Plan::of(predecessor.clone(), cx.inputs.plan.calendar().cloned(), cx.inputs.local, cx.inputs.now);
+        let plan = plan_of(predecessor);
         let history = predecessor.history.get();
         let unsettled =
             without_excluded(cx, history, plan.unsettled(history, predecessor.status.last_schedule_time, until));
@@ -54,7 +59,7 @@ fn inherit(cx: &mut PhaseContext<'_, '_>) {
     } else if let Some(history) = base.restored_history() {
         // The original may have gone on after the backup.
         let outstanding = cx.inputs.plan.outstanding_in(history);
-        let mut unsettled = without_excluded(cx, history, cx.inputs.plan.unsettled(history, Some(until), until));
+        let mut unsettled = without_excluded(cx, history, plan_of(base).unsettled(history, Some(until), until));
         unsettled.doubtful.append(&mut unsettled.unstarted);
         unsettled.doubtful.extend(outstanding.times());
         // When the original was created is not stored. Its record is complete as far as its dependents can ask.

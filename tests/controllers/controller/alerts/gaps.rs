@@ -119,7 +119,29 @@ async fn an_edit_that_no_replica_has_seen_leaves_a_remainder_only_if_a_time_was_
         scene.until("08:10:00").await;
         let outstanding = scene.listed().await["outstanding"].take();
         assert_eq!(outstanding["unlisted"]["count"].as_u64().unwrap_or(0), count, "{outstanding}");
+        assert_eq!(outstanding["unlisted"]["to"].as_str(), (count > 0).then_some("2026-03-01T08:05:00Z"));
         assert_eq!(scene.alerts().contains(&"CronJobIncomplete".to_owned()), count > 0);
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unseen_edit_leaves_no_remainder_for_the_times_that_have_succeeded_or_still_run() {
+    for is_released in [false, true] {
+        let mut scene = Scene::adopted_until(3).await;
+        scene.world.kill().await;
+        if is_released {
+            scene.run_built_in_until("08:03:30").await;
+            scene.mark("true", json!(0)).await;
+        }
+        scene
+            .api
+            .edit(&scene.world, json!({"schedule": if is_released { "0 20 * * *" } else { "0-3 7,8 * * *" }}))
+            .await;
+        scene.until("08:03:40").await;
+        scene.restart(config(&TYPES)).await;
+        scene.expect("08:10:00", "Healthy").await;
+        assert_eq!(scene.world.created("batch"), 4, "{is_released}");
         scene.end().await;
     }
 }

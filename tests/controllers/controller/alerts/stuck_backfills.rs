@@ -1,5 +1,8 @@
 //! A backfill that cannot start its next run is stuck, as a scheduled run is.
 
+use cronjob_controller::sandbox::faults::Action;
+use cronjob_controller::sandbox::status::Refusal;
+
 use super::backfills::{Jobs, daily, day};
 use super::*;
 
@@ -26,6 +29,36 @@ async fn a_backfill_whose_jobs_are_rejected_is_stuck_until_one_is_created() {
     scene.end_jobs(Jobs::Kept, |_| false).await;
     scene.expect("08:30:00", "Healthy").await;
     assert_eq!(scene.chat(), ["is stuck", "recovered"]);
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_rejection_does_not_make_a_backfill_stuck_that_then_waits_for_a_scheduled_run() {
+    let cronjob = BATCH.cronjob("0,10 8 * * *", "1h", json!({"concurrencyPolicy": "Forbid"}));
+    let scene = Scene::after_run(cronjob, "Complete").await;
+    scene.until("08:09:30").await;
+    scene.exceed_quota();
+    scene.request("one", &day(3)).await;
+    scene.until("08:09:59").await;
+    scene.world.sandbox.heal();
+    scene.until("08:13:00").await;
+    assert_eq!((scene.world.created("batch") > 1, scene.chat()), (true, vec![]));
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rejection_does_not_quote_a_secret_variable_of_the_job() {
+    let mut cronjob = BATCH.cronjob("0,10 8 * * *", "1h", json!({}));
+    cronjob["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0]["env"] =
+        json!([{"name": "API_TOKEN", "value": "meadow7lark"}, {"name": "TARGET", "value": "production"}]);
+    let scene = Scene::after_run(cronjob, "Complete").await;
+    let denial = Refusal::new(403, "Forbidden", "not allowed: hunter2xyz, meadow7lark, production");
+    scene.world.sandbox.faults().install(Fault::new(Action::Refuse(denial)).on(Verb::Create).resource("batch", "jobs"));
+    scene.request("one", &format!(r#"{} {{"DB_PASSWORD":"hunter2xyz"}}"#, day(3))).await;
+    scene.expect("08:03:00", "Blocked").await;
+    assert!(scene.last_post().contains("production"), "{}", scene.last_post());
+    let history = scene.api.history(&scene.world).to_string();
+    assert!(history.contains("not allowed: ***, ***, production"), "{history}");
     scene.end().await;
 }
 
