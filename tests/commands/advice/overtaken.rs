@@ -83,7 +83,10 @@ async fn a_released_upstream_still_holds_its_dependents_and_their_advice_is_to_a
     let mut user = chain_with_a_bad_day().await;
     user.expect(0, "backfill load --failed").await;
     let output = user.expect(0, "release extract").await;
-    assert_shows(&output, &["default/load stays adopted", "extract has had no success for", "until you adopt extract again"]);
+    assert_shows(
+        &output,
+        &["default/load stays adopted", "extract has had no success for", "until you adopt extract again"],
+    );
     user.cluster.pass(120).await;
     assert_eq!(succeeded(&user, "load"), days([1, 3, 4]));
     assert!(user.advised_changes("load").await.contains(&"adopt extract -n default".to_owned()));

@@ -29,6 +29,10 @@ impl Trouble {
         (!leaves_watches).then_some((self.at, self.at + self.lasts + self.settle))
     }
 
+    pub(crate) fn sets_server_clock_back(&self, at: Ms) -> bool {
+        matches!(self.kind, Kind::ServerClock { by_s } if by_s < 0) && (self.at..=self.at + self.lasts).contains(&at)
+    }
+
     /// Whether lists may be old at `at`.
     pub(crate) fn ages_lists(&self, at: Ms) -> bool {
         let lasts = self.at..=self.at + self.lasts + self.settle;

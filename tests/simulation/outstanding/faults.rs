@@ -2,7 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use super::objects::is_unlabelled;
+use cronjob_controller::sandbox::store::Change;
+
+use super::objects::has_label;
 use crate::engine::{Entry, MINUTE, Ms, Plan, SECOND, Subject, Times, Wall, What};
 
 /// Without a fault, the leader has seen each change after this long.
@@ -11,6 +13,8 @@ const SEEN_WITHIN: Ms = SECOND;
 pub(super) const STORED_WITHIN: Ms = 5 * SECOND;
 /// After the API server has rejected a history, the controller has it only in memory for this long.
 const UNSTORED_FOR: Ms = 10 * MINUTE;
+/// For how long the leader keeps the history of a deleted CronJob.
+const INHERITED_WITHIN: Ms = 5 * MINUTE;
 
 type Span = RangeInclusive<Ms>;
 
@@ -26,9 +30,7 @@ pub(super) struct Faults {
     starts: Vec<Ms>,
     /// When a term of leadership began.
     failovers: Vec<Ms>,
-    /// When the API server rejected the history.
-    rejections: Vec<Ms>,
-    /// When the label for adoption was missing, so that no policy applied.
+    /// When the CronJob or its label for adoption was missing, so that no policy applied.
     lapses: Vec<Span>,
 }
 
@@ -59,12 +61,12 @@ impl Faults {
 
     /// Adds the times in which the history of one CronJob was rejected, or its label for adoption was missing.
     pub(super) fn of_cronjob(&self, namespace: &str, name: &str, entries: &[Entry]) -> Self {
-        let (mut faults, mut unlabelled_since) = (self.clone(), None);
+        let (mut faults, mut was_adopted, mut unlabelled_since) = (self.clone(), false, None);
+        let mut deleted = None;
         for Entry { at, what } in entries {
             match what {
                 What::Said(said) if said.reason == "HistoryNotStored" => {
                     if (&*said.about.namespace, &*said.about.name) == (namespace, name) {
-                        faults.rejections.push(*at);
                         faults.add(*at..=at + UNSTORED_FOR);
                     }
                 }
@@ -72,7 +74,14 @@ impl Faults {
                     if (changed.object.namespace(), changed.object.name()) != (namespace, name) {
                         continue;
                     }
-                    if is_unlabelled(&changed.object.value()) {
+                    if changed.change == Change::Deleted {
+                        deleted = Some(*at);
+                    } else if let Some(since) = deleted.take() {
+                        faults.lapses.push(since..=*at);
+                    }
+                    let is_adopted = has_label(&changed.object.value());
+                    was_adopted |= is_adopted;
+                    if was_adopted && !is_adopted {
                         unlabelled_since.get_or_insert(*at);
                     } else if let Some(since) = unlabelled_since.take() {
                         faults.lapses.push(since..=*at);
@@ -106,7 +115,7 @@ impl Faults {
         self.near(at).is_some()
     }
 
-    /// Whether the label for adoption was missing at some time in `span`.
+    /// Whether the CronJob or its label for adoption was missing at some time in `span`.
     pub(super) fn has_lapse_in(&self, span: &Span) -> bool {
         self.lapses.iter().any(|lapse| lapse.start() <= span.end() && span.start() <= lapse.end())
     }
@@ -129,12 +138,11 @@ impl Faults {
         self.near(at).is_some_and(|span| self.starts.iter().any(|start| (at..=*span.end()).contains(start)))
     }
 
-    /// Whether a failover can have lost something from `span` that was only in memory, as the history was rejected.
-    pub(super) fn may_be_forgotten(&self, span: Span) -> bool {
-        self.rejections.iter().any(|&rejected| {
-            let mut failovers = self.failovers.iter().filter(|at| (rejected..=self.stored_by(rejected)).contains(at));
-            self.known_at(rejected) <= *span.end() && failovers.any(|at| at >= span.start())
-        })
+    /// Whether it can be that no leader has a history in memory throughout `span`, in which the API server has none.
+    pub(super) fn may_lose_memory(&self, span: &Span) -> bool {
+        let (from, to) = (self.known_at(*span.start()), self.stored_by(*span.end()));
+        let is_too_late = to - span.start() > INHERITED_WITHIN && span.start() < span.end();
+        is_too_late || self.failovers.iter().any(|at| (from..=to).contains(at))
     }
 
     /// The earliest and the latest time that a replica's clock shows during `span`.

@@ -16,8 +16,10 @@ pub(crate) enum Slot {
     Due(Wall),
     /// The schedule skips it, but a backfill runs it.
     Paused,
-    /// `exclude` or a calendar lists it, or its input.
+    /// `exclude` or a calendar lists it, or all its inputs.
     Excluded,
+    /// Under some schedules of an upstream all its inputs are excluded, and under others they are not.
+    ByUpstreamSchedule,
 }
 
 /// The scheduled times of one version of a CronJob, from its oldest backfill to the end of the simulation.
@@ -33,26 +35,35 @@ pub(super) enum Wanted {
 
 impl Wanted {
     /// From the verdict of each version that the leader can have applied.
-    fn by(verdicts: impl Iterator<Item = bool>) -> Self {
-        let verdicts = verdicts.map(|is_wanted| if is_wanted { Self::Yes } else { Self::No });
+    fn by(verdicts: impl Iterator<Item = Self>) -> Self {
         verdicts.reduce(|one, other| if one == other { one } else { Self::Maybe }).unwrap_or_default()
+    }
+
+    fn by_schedule(slot: Option<&Slot>) -> Self {
+        match slot {
+            Some(Slot::Due(_)) => Self::Yes,
+            Some(Slot::ByUpstreamSchedule) => Self::Maybe,
+            Some(Slot::Paused | Slot::Excluded) | None => Self::No,
+        }
+    }
+
+    fn by_backfill(slot: Option<&Slot>) -> Self {
+        if slot == Some(&Slot::Paused) { Self::Yes } else { Self::by_schedule(slot) }
     }
 }
 
 /// The time between two edits of the schedule or the policies.
 struct Era {
     timetable: Timetable,
-    wants_all: bool,
+    wants_all: Wanted,
     /// The scheduled times to which the leader can have applied it.
     applies: RangeInclusive<Wall>,
-    /// Its earlier times, which a clock that is set back after the edit can make due.
+    /// Its earlier times, which are due if no leader has seen the edit, or if a clock is set back after it.
     may_apply: RangeInclusive<Wall>,
     /// From then on, every leader knows of the next era.
     outdated: Ms,
     /// The last scheduled run before it began.
     last_run: Wall,
-    /// Whether its first leader may never have seen the era before.
-    may_lack_past: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +76,10 @@ pub(super) enum End {
     Deleted,
     /// A dependent's backfill went on without a Job for the time.
     PassedOver,
+    /// The request of a backfill vanished before the time had a Job.
+    Erased,
+    /// It is no run, but stands for whatever a history had that was erased while no leader had it in memory.
+    Forgotten,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -87,6 +102,10 @@ pub(super) struct Run {
 impl Run {
     fn succeeded(&self) -> Option<Ms> {
         self.end.filter(|(_, end)| *end == End::Succeeded).map(|(at, _)| at)
+    }
+
+    pub(super) fn is_erased(&self) -> bool {
+        matches!(self.end, Some((_, End::Erased)))
     }
 
     pub(super) fn is_called_off(&self) -> bool {
@@ -156,6 +175,7 @@ impl Period {
             (None, _) => "failed run",
             (Some(_), End::Stopped) => "stopped backfill",
             (Some(_), End::Deleted) => "deleted backfill",
+            (Some(_), End::Erased) => "erased backfill",
             (Some(_), End::PassedOver) => "passed over by a backfill",
             (Some(_), _) => "failed backfill",
         })
@@ -193,6 +213,8 @@ pub(super) struct Request {
     pub(super) kind: Kind,
     pub(super) range: RangeInclusive<Wall>,
     pub(super) made: Ms,
+    pub(super) cancelled: Option<Ms>,
+    /// When its annotation or its CronJob was deleted.
     pub(super) removed: Option<Ms>,
     /// The last time that it has dealt with, and when it was done, according to its stored progress.
     pub(super) through: Option<Wall>,
@@ -201,7 +223,7 @@ pub(super) struct Request {
 
 impl Request {
     pub(super) fn was_open_since(&self, since: Ms) -> bool {
-        self.done.into_iter().chain(self.removed).all(|closed| closed >= since)
+        [self.done, self.cancelled, self.removed].into_iter().flatten().all(|closed| closed >= since)
     }
 }
 
@@ -213,6 +235,10 @@ pub(super) struct Ledger {
     eras: Vec<Era>,
     pub(super) periods: BTreeMap<Wall, Period>,
     pub(super) requests: BTreeMap<String, Request>,
+    /// When it was deleted, while it does not exist.
+    pub(super) deleted: Option<Ms>,
+    /// Until when its history can last have been lost.
+    pub(super) forgotten: Option<Ms>,
 }
 
 impl Ledger {
@@ -230,39 +256,106 @@ impl Ledger {
             self.begin_era(at, &version, timetable());
         }
         for (id, (kind, range)) in version.requests.clone() {
-            self.requests.entry(id).or_insert(Request {
-                kind,
-                range,
-                made: at,
-                removed: None,
-                through: None,
-                done: None,
-            });
+            let request = Request { kind, range, made: at, cancelled: None, removed: None, through: None, done: None };
+            self.requests.entry(id).or_insert(request);
         }
-        for id in self.version.requests.keys().filter(|id| !version.requests.contains_key(*id)) {
-            self.requests.get_mut(id).unwrap().removed = Some(at);
-            // The leader can see this before a deletion that came first, and then calls that run off.
-            for run in self.periods.values_mut().flat_map(|period| &mut period.runs) {
-                if let Some((deleted, End::Deleted)) = run.end
-                    && run.request.as_ref() == Some(id)
-                    && at <= self.faults.stored_by(deleted)
-                {
-                    run.wanted = run.wanted.min(Wanted::Maybe);
-                }
-            }
+        for id in &version.cancelled - &self.version.cancelled {
+            self.requests.get_mut(&id).unwrap().cancelled.get_or_insert(at);
+            self.doubt_deleted_runs(at, &id);
+        }
+        for id in Vec::from_iter(self.version.requests.keys().filter(|id| !version.requests.contains_key(*id)).cloned())
+        {
+            self.on_removal(at, &id);
         }
         self.version = version;
     }
 
+    /// The leader can see a change of the request `id` before the deletion of its Job that came first. So it is open
+    /// whether that run is called off.
+    fn doubt_deleted_runs(&mut self, at: Ms, id: &str) {
+        for run in self.periods.values_mut().flat_map(|period| &mut period.runs) {
+            if let Some((deleted, End::Deleted)) = run.end
+                && run.request.as_deref() == Some(id)
+                && at <= self.faults.stored_by(deleted)
+            {
+                run.wanted = Wanted::Maybe;
+            }
+        }
+    }
+
+    /// The rest of a backfill that the leader has accepted is owed.
+    pub(super) fn on_removal(&mut self, at: Ms, id: &str) {
+        let request = self.requests[id].clone();
+        if request.removed.is_some() {
+            return;
+        }
+        self.requests.get_mut(id).unwrap().removed = Some(at);
+        if request.cancelled.is_some() {
+            self.doubt_deleted_runs(at, id);
+        }
+        if request.done.is_some() || request.kind == Kind::Repetition {
+            return;
+        }
+        if request.kind == Kind::Dismissal {
+            // It may have been carried out, and is then stored later.
+            let stored = self.faults.stored_by(at);
+            return self.periods.range_mut(request.range).for_each(|(_, period)| period.dismiss(stored, 0));
+        }
+        let may_be_in_future = self.faults.walls(request.made..=at).0 < *request.range.end();
+        let is_accepted = self.faults.stored_by(request.made) < at && !may_be_in_future;
+        let at_most = if is_accepted && request.cancelled.is_none() { Wanted::Yes } else { Wanted::Maybe };
+        for time in Vec::from_iter(self.periods.range(request.range.clone()).map(|(time, _)| *time)) {
+            let mut wanted = self.asks_for(&request, time).min(at_most);
+            // Only a leader that runs the whole chain knows which times the upstreams exclude.
+            if self.version.after.is_some() && self.is_excluded(time) {
+                wanted = Wanted::Maybe;
+            }
+            let period = self.periods.get_mut(&time).unwrap();
+            if wanted != Wanted::No && Some(time) > request.through && !period.has_run_of(id) {
+                let (created, known) = (self.faults.stored_by(at), self.faults.known_at(at));
+                let (asked, request, end) = (request.made, Some(id.to_owned()), Some((at, End::Erased)));
+                period.runs.push(Run { request, wanted, asked, created, known, end, ..Run::default() });
+            }
+        }
+    }
+
+    /// The CronJob is deleted, and its Jobs with it.
+    pub(super) fn on_deletion(&mut self, at: Ms) {
+        for id in Vec::from_iter(self.version.requests.keys().cloned()) {
+            self.on_removal(at, &id);
+        }
+        let stored = self.faults.known_at(at).saturating_sub(STORED_WITHIN);
+        for (time, period) in &mut self.periods {
+            // Under a clock that is ahead it has started times that are still due for its successor.
+            let is_early = self.faults.elapsed_at(*time) >= at;
+            period.runs.iter_mut().for_each(|run| run.may_be_hidden |= is_early || run.was_active_since(stored));
+        }
+        self.deleted = Some(at);
+    }
+
+    /// The one limit: the history was erased, and no leader may have had it in memory until `at`.
+    pub(super) fn forget(&mut self, at: Ms) {
+        let until = self.faults.stored_by(at);
+        for (_, period) in self.periods.range_mut(..=self.faults.walls(0..=until).1) {
+            (period.at_most, period.entered) = (Some(Wanted::Maybe), None);
+            period.runs.iter_mut().for_each(|run| run.wanted = Wanted::Maybe);
+            if !period.runs.is_empty() {
+                let (request, end) = (Some(String::new()), Some((at, End::Forgotten)));
+                period.runs.push(Run { request, wanted: Wanted::Maybe, created: until, end, ..Run::default() });
+            }
+        }
+        self.forgotten = Some(until);
+    }
+
     fn begin_era(&mut self, at: Ms, version: &Version, timetable: Timetable) {
-        // Policies judge all that is pending. So does a schedule, if the leader cannot know when it was edited.
+        // Policies judge all that is pending.
         let mut after = version.last_run;
         if let Some(previous) = self.eras.last_mut() {
             previous.outdated = self.faults.stored_by(at);
             // A clock that was ahead has used up the previous schedule's times in advance.
             previous.applies = *previous.applies.start()..=self.faults.walls(0..=previous.outdated).1;
             let is_rescheduled = !previous.timetable.keys().eq(timetable.keys());
-            if is_rescheduled && !self.faults.may_be_unseen(at) {
+            if is_rescheduled {
                 after = after.max(self.faults.walls(self.faults.known_at(at)..=previous.outdated).0);
             }
         }
@@ -270,15 +363,15 @@ impl Ledger {
             self.periods.entry(*time).or_default();
         }
         let applies = after + 1..=Wall::MAX;
-        let may_apply = self.faults.walls(at..=at + 6 * HOUR).0.max(version.last_run + 1)..=after;
-        let Version { wants_all, last_run, .. } = *version;
-        let may_lack_past = !self.eras.is_empty() && self.faults.may_be_unseen(at);
-        self.eras.push(Era { timetable, wants_all, applies, may_apply, outdated: Ms::MAX, last_run, may_lack_past });
+        let earliest = if self.faults.may_be_unseen(at) { Wall::MIN } else { self.faults.walls(at..=at + 6 * HOUR).0 };
+        let (last_run, wants_all) = (version.last_run, if version.wants_all { Wanted::Yes } else { Wanted::No });
+        let may_apply = earliest.max(last_run + 1)..=after;
+        self.eras.push(Era { timetable, wants_all, applies, may_apply, outdated: Ms::MAX, last_run });
 
         let wants_all = self.wants_all();
         for (time, period) in &mut self.periods {
             let eras = self.eras.iter().filter(|era| era.applies.contains(time));
-            let is_due = Wanted::by(eras.map(|era| matches!(era.timetable.get(time), Some(Slot::Due(_)))));
+            let is_due = Wanted::by(eras.map(|era| Wanted::by_schedule(era.timetable.get(time))));
             let may_be_due =
                 self.eras.iter().any(|era| era.may_apply.contains(time) && era.timetable.contains_key(time));
             period.wanted = is_due.max(if may_be_due { Wanted::Maybe } else { Wanted::No }).min(wants_all);
@@ -288,30 +381,32 @@ impl Ledger {
         }
     }
 
-    pub(super) fn on_start(&mut self, at: Ms, job: &JobVersion) {
+    pub(super) fn on_start(&mut self, at: Ms, job: &JobVersion, is_by_built_in: bool) {
         let (wanted, asked) = match job.request.as_ref().map(|id| &self.requests[id]) {
             Some(request) if request.kind == Kind::Backfill => (Wanted::Yes, request.made),
             Some(_) => (Wanted::Yes, at),
             None if self.periods[&job.time].lacks_scheduled_run() => (self.wants_all(), 0),
+            // It ignores the policies. The observer knows those of the CronJob, but not those of its upstreams.
+            None if is_by_built_in && self.version.after.is_none() => (self.periods[&job.time].wanted, at),
+            None if is_by_built_in => (self.wants_all().min(Wanted::Maybe), at),
             None => (self.wants_all(), at),
         };
         if job.request.is_none() {
             self.pass(at, job.time);
         }
         // Unless its Jobs may overlap, the leader has waited for the end of each earlier one.
-        let known = if self.version.allows_overlap { self.faults.known_at(at) } else { at + 1 };
+        let known = if self.version.allows_overlap || is_by_built_in { self.faults.known_at(at) } else { at + 1 };
         let (name, request) = (job.name.clone(), job.request.clone());
         let run = Run { job: name, request, wanted, asked, created: at, known, ..Run::default() };
-        self.periods.get_mut(&job.time).unwrap().runs.push(run);
+        let runs = &mut self.periods.get_mut(&job.time).unwrap().runs;
+        runs.retain(|other| other.request != job.request || !other.is_erased());
+        runs.push(run);
     }
 
     /// The schedule is not going to start any more times up to `through`.
     pub(super) fn pass(&mut self, at: Ms, through: Wall) {
-        for (time, period) in self.periods.range_mut(..=through).filter(|(_, period)| period.passed.is_none()) {
-            period.passed = Some(at);
-            if self.faults.may_be_forgotten(self.faults.elapsed_at(*time).min(at)..=at) {
-                period.at_most.get_or_insert(Wanted::Maybe);
-            }
+        for (_, period) in self.periods.range_mut(..=through) {
+            period.passed.get_or_insert(at);
         }
     }
 
@@ -321,13 +416,10 @@ impl Ledger {
         run.may_be_hidden |= is_deleted && self.faults.is_near(at);
         let (None, Some(end)) = (run.end, end) else { return };
         run.end = Some((at, end));
-        if self.faults.may_be_forgotten(run.created..=at) {
-            run.wanted = run.wanted.min(Wanted::Maybe);
-        }
-        let removed = run.request.as_ref().and_then(|id| self.requests[id].removed);
-        if let (End::Deleted, Some(removed)) = (end, removed) {
-            let is_called_off = !run.may_be_hidden && removed.max(run.created) + STORED_WITHIN <= at;
-            run.wanted = run.wanted.min(if is_called_off { Wanted::No } else { Wanted::Maybe });
+        let Some(request) = run.request.as_ref().map(|id| &self.requests[id]) else { return };
+        if let (End::Deleted, Some(cancelled)) = (end, request.cancelled) {
+            let is_seen = !run.may_be_hidden && cancelled.max(run.created) + STORED_WITHIN <= at;
+            run.wanted = run.wanted.min(if is_seen && request.removed.is_none() { Wanted::No } else { Wanted::Maybe });
         }
     }
 
@@ -349,7 +441,7 @@ impl Ledger {
     /// Whether a backfill that has `time` in its range asks for it.
     pub(super) fn asks_for(&self, backfill: &Request, time: Wall) -> Wanted {
         let eras = self.eras.iter().filter(|era| era.outdated >= backfill.made);
-        Wanted::by(eras.map(|era| era.timetable.get(&time).is_some_and(|slot| *slot != Slot::Excluded)))
+        Wanted::by(eras.map(|era| Wanted::by_backfill(era.timetable.get(&time))))
     }
 
     /// The backfills that have been open at or after `since`, and have not come to `time`.
@@ -395,14 +487,10 @@ impl Ledger {
         eras.filter_map(move |era| era.timetable.range(..time).next_back().map(|(previous, _)| *previous))
     }
 
-    /// What a leader takes for the time before `time` if it has never seen the schedule that had `time`: it goes back by
-    /// one interval of the schedule that it knows.
-    pub(super) fn guessed_previous_times(&self, time: Wall) -> impl Iterator<Item = Wall> {
-        let eras = self.eras.iter().filter(move |era| era.may_lack_past && !era.timetable.contains_key(&time));
-        eras.filter_map(move |era| {
-            let (before, after) = (era.timetable.range(..time).next_back()?.0, era.timetable.range(time..).next()?.0);
-            Some(time - (after - before))
-        })
+    /// The times of `upstream` that can be inputs of `time`, under any of their schedules.
+    pub(super) fn widest_inputs(&self, upstream: &Self, time: Wall) -> RangeInclusive<Wall> {
+        let windows = self.previous_times(time).map(|previous| previous + 1);
+        windows.chain(upstream.newest_times(time)).min().unwrap_or(time)..=time
     }
 
     /// The newest scheduled time up to `time`, by each schedule that it has had.
@@ -411,9 +499,13 @@ impl Ledger {
     }
 
     /// The oldest time whose success can release a dependent's scheduled run for `time`. If an edit has come after the
-    /// newest time up to then, that is the last run before the edit.
+    /// newest due time up to then, that is the last run before the edit.
     pub(super) fn needed_for(&self, time: Wall) -> Wall {
-        let newest = self.newest_times(time).min().unwrap();
+        let newest_due = |era: &Era| {
+            let (newest, _) = era.timetable.range(..=time).rfind(|(_, slot)| matches!(slot, Slot::Due(_)))?;
+            Some(*newest)
+        };
+        let newest = self.eras.iter().filter_map(newest_due).min().unwrap();
         let edits = self.eras.windows(2).filter(|pair| newest <= *pair[0].applies.end());
         edits.map(|pair| pair[1].last_run).fold(newest, Wall::min)
     }

@@ -1,6 +1,8 @@
-//! Days with CronJobs that lose runs, and with users who backfill, repeat and dismiss them.
+//! Days with CronJobs that lose runs, with deploys, and with users who backfill, repeat and dismiss the runs.
 
+mod deploys;
 mod faults;
+mod freezes;
 mod ledger;
 mod objects;
 mod oracle;
@@ -69,7 +71,9 @@ impl Subject for Periods {
     fn about(action: &Action) -> Option<(&str, &str)> {
         match action {
             Action::User(deed) => CronJobs::about(deed),
-            Action::DeleteJobsOf { cron, .. } => Some((&cron.namespace, &cron.name)),
+            Action::DeleteJobsOf { cron, .. } | Action::Cancel { cron, .. } | Action::Deploy(cron, _) => {
+                Some((&cron.namespace, &cron.name))
+            }
             _ => None,
         }
     }
@@ -87,8 +91,9 @@ impl Subject for Periods {
         let history: Value = serde_json::from_str(history).unwrap();
         let open = history["requests"].as_array().into_iter().flatten().filter(|request| request["done"] == false);
         let open: Vec<_> = open.map(|request| format!("{}@{}", request["id"], request["through"])).collect();
-        let label = if objects::is_unlabelled(object) { " unlabelled" } else { "" };
-        format!("{facts}{label} open={} outstanding={}", open.join(","), history["outstanding"]["times"])
+        let label = if objects::has_label(object) { " adopted" } else { "" };
+        let (times, remainder) = (&history["outstanding"]["times"], &history["outstanding"]["remainder"]);
+        format!("{facts}{label} open={} outstanding={times} {remainder} owed={}", open.join(","), history["owed"])
     }
 
     fn judge(plan: &Plan<Self>, entries: &[Entry]) -> (Vec<Violation>, Tally) {
@@ -140,7 +145,8 @@ fn a_few_days_reach_each_case_of_the_oracle() {
     let backfills = ["failed backfill", "stopped backfill", "deleted backfill", "passed over by a backfill"];
     let repairs = ["repeated", "repaired", "dismissed", "called off", "request during a fault"];
     let chains = ["run after its input", "run after several inputs", "backfill after its inputs"];
-    for case in [&runs[..], &backfills, &repairs, &chains].concat() {
+    let deploys = ["replaced", "recreated", "restored", "run by the built-in controller", "erased backfill"];
+    for case in [&runs[..], &backfills, &repairs, &chains, &deploys].concat() {
         assert!(reached.contains_key(case), "{case} is not among {reached:?}");
     }
 }

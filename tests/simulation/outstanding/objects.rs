@@ -11,10 +11,12 @@ use crate::engine::Wall;
 
 pub(super) const PREFIX: &str = "cronjob-controller.dev/";
 pub(super) const LABEL: &str = "cronjob-controller.dev/managed";
+/// What `backfill --cancel` puts before a request.
+pub(super) const CANCELLED: &str = "cancelled ";
 
 type Time = DateTime<Utc>;
 
-fn wall(text: &Value) -> Option<Wall> {
+pub(super) fn wall(text: &Value) -> Option<Wall> {
     DateTime::parse_from_rfc3339(text.as_str()?).ok().map(|at| at.timestamp_millis())
 }
 
@@ -22,9 +24,9 @@ pub(super) fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
     object["metadata"]["annotations"][format!("{PREFIX}{name}")].as_str()
 }
 
-/// Whether a CronJob has the deadline of an adopted one, but not its label.
-pub(super) fn is_unlabelled(cronjob: &Value) -> bool {
-    cronjob["spec"]["startingDeadlineSeconds"] == 0 && cronjob["metadata"]["labels"][LABEL].is_null()
+/// Whether a CronJob has the label for adoption.
+pub(super) fn has_label(cronjob: &Value) -> bool {
+    cronjob["metadata"]["labels"][LABEL] == "true"
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +48,9 @@ pub(super) struct Version {
     pub(super) after: Option<String>,
     /// The requests that have a range, by id.
     pub(super) requests: BTreeMap<String, (Kind, RangeInclusive<Wall>)>,
+    /// The ids of those that are cancelled.
+    pub(super) cancelled: BTreeSet<String>,
+    pub(super) has_history: bool,
     /// `status.lastScheduleTime`, or else its creation.
     pub(super) last_run: Wall,
 }
@@ -53,12 +58,19 @@ pub(super) struct Version {
 impl Version {
     pub(super) fn read(cronjob: &Value) -> Self {
         let (mut rules, mut requests) = (vec![cronjob["spec"]["schedule"].clone()], BTreeMap::new());
+        let mut cancelled = BTreeSet::new();
         for (key, value) in cronjob["metadata"]["annotations"].as_object().into_iter().flatten() {
             let Some(name) = key.strip_prefix(PREFIX).filter(|name| *name != "history") else { continue };
-            match name.strip_prefix("run.") {
-                Some(id) => requests.extend(read_request(value).map(|request| (id.to_owned(), request))),
-                None => rules.extend([name.into(), value.clone()]),
+            let Some(id) = name.strip_prefix("run.") else {
+                rules.extend([name.into(), value.clone()]);
+                continue;
+            };
+            let mut text = value.as_str().unwrap();
+            if let Some(request) = text.strip_prefix(CANCELLED) {
+                cancelled.insert(id.to_owned());
+                text = request;
             }
+            requests.extend(read_request(text).map(|request| (id.to_owned(), request)));
         }
         let created = &cronjob["metadata"]["creationTimestamp"];
         Self {
@@ -67,13 +79,14 @@ impl Version {
             allows_overlap: cronjob["spec"]["concurrencyPolicy"] == "Allow",
             after: annotation(cronjob, "after").map(str::to_owned),
             requests,
+            cancelled,
+            has_history: annotation(cronjob, "history").is_some(),
             last_run: wall(&cronjob["status"]["lastScheduleTime"]).or(wall(created)).unwrap(),
         }
     }
 }
 
-fn read_request(value: &Value) -> Option<(Kind, RangeInclusive<Wall>)> {
-    let text = value.as_str()?;
+fn read_request(text: &str) -> Option<(Kind, RangeInclusive<Wall>)> {
     let (kind, range) = match text.split_once(' ') {
         Some(("failed", range)) => (Kind::Repetition, range),
         Some(("dismiss", range)) => (Kind::Dismissal, range),
@@ -87,6 +100,8 @@ fn read_request(value: &Value) -> Option<(Kind, RangeInclusive<Wall>)> {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Report {
+    /// That of the CronJob for which it was written.
+    pub(super) uid: Option<String>,
     outstanding: Outstanding,
     may_be_done: Option<(Time, Time)>,
     pub(super) requests: Vec<Progress>,
@@ -138,6 +153,12 @@ impl Report {
         self.outstanding.remainder.is_some_and(|(first, last, _)| is_between(time, first, last))
     }
 
+    pub(super) fn has_remainder_in(&self, range: &RangeInclusive<Wall>) -> bool {
+        self.outstanding.remainder.is_some_and(|(first, last, _)| {
+            first.timestamp_millis() <= *range.end() && *range.start() <= last.timestamp_millis()
+        })
+    }
+
     /// Whether users are told that the work of `time` may be done.
     pub(super) fn is_marked_unknown(&self, time: Wall) -> bool {
         self.runs.iter().any(|entry| entry.result == "unknown" && entry.at.timestamp_millis() == time)
@@ -151,7 +172,7 @@ impl Report {
     }
 }
 
-/// One version of a Job that the controller has created.
+/// One version of the Job of a run.
 pub(super) struct JobVersion {
     pub(super) name: String,
     pub(super) owner: String,

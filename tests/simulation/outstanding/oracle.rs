@@ -44,8 +44,7 @@ fn text(time: Wall) -> String {
     text_of(DateTime::from_timestamp_millis(time).unwrap())
 }
 
-/// Judges the CronJobs in the subject's own namespace, none of which may be recreated. `timetable` returns the
-/// scheduled times of a version of one.
+/// Judges the CronJobs in the subject's own namespace. `timetable` returns the scheduled times of a version of one.
 pub(crate) fn judge<S: Subject>(
     plan: &Plan<S>,
     entries: &[Entry],
@@ -63,6 +62,11 @@ pub(crate) fn judge<S: Subject>(
         oracle.advance(*at);
         let name = changed.object.name();
         match changed.resource.plural {
+            "cronjobs" if changed.change == Change::Deleted => {
+                let watched = oracle.all.get_mut(name).unwrap();
+                watched.check_at = None;
+                watched.ledger.on_deletion(*at);
+            }
             "cronjobs" => {
                 oracle.all.entry(name.to_owned()).or_insert_with(|| Watched {
                     name: name.to_owned(),
@@ -111,7 +115,7 @@ impl Oracle {
     /// Checks the histories that must be up to date before `now`.
     fn advance(&mut self, now: Ms) {
         for watched in self.all.values_mut() {
-            if let Some(due) = watched.check_at.take_if(|due| *due < now) {
+            if let Some(due) = watched.check_at.take_if(|due| *due < now).filter(|_| watched.ledger.deleted.is_none()) {
                 self.found.now = due;
                 watched.check_set(&mut self.found);
             }
@@ -124,20 +128,42 @@ impl Oracle {
         let listed = report.listed();
         let watched = self.all.get_mut(name).unwrap();
         watched.check_at = Some(watched.ledger.faults.stored_by(now));
-        watched.ledger.on_version(now, Version::read(cronjob), || timetable(cronjob));
+        let (version, ledger) = (Version::read(cronjob), &mut watched.ledger);
+        let is_erased = !version.has_history && (ledger.version.has_history || ledger.deleted.is_some());
+        ledger.on_version(now, version, || timetable(cronjob));
+        if report.uid.as_ref().is_some_and(|uid| cronjob["metadata"]["uid"] != **uid) {
+            // The requests of a copy are closed.
+            Vec::from_iter(ledger.version.requests.keys().cloned()).iter().for_each(|id| ledger.on_removal(now, id));
+        }
+        let deleted = ledger.deleted.take();
+        if deleted.is_some() {
+            ledger.pass(now, ledger.version.last_run);
+        }
+        if is_erased && ledger.faults.may_lose_memory(&(deleted.unwrap_or(now)..=now)) {
+            ledger.forget(now);
+            self.found.count("erased without a leader", name, now as Wall);
+        } else if is_erased {
+            self.found.count(if deleted.is_some() { "recreated" } else { "replaced" }, name, now as Wall);
+        } else if deleted.is_some() {
+            self.found.count("restored", name, now as Wall);
+        }
         for progress in &report.requests {
             self.on_progress(name, progress, &listed);
         }
 
         let has_lapse = self.has_lapse_in_chain(&self.all[name].ledger);
+        let watched = &self.all[name];
+        let is_new = |time: &Wall| !watched.ledger.periods.get(time).is_some_and(|period| period.is_listed);
+        let has_lost_exclusion =
+            |time: &Wall| watched.ledger.is_excluded(*time) && (has_lapse || self.may_ignore_exclusion(watched, *time));
+        let unexcluded = BTreeSet::from_iter(listed.iter().copied().filter(is_new).filter(has_lost_exclusion));
         let watched = self.all.get_mut(name).unwrap();
         for time in watched.report.listed().difference(&listed) {
             watched.ledger.periods.get_mut(time).unwrap().is_listed = false;
         }
         for time in listed {
-            let is_excluded = watched.ledger.is_excluded(time);
             let period = watched.ledger.periods.entry(time).or_default();
-            period.lost_exclusion |= is_excluded && has_lapse && !period.is_listed;
+            period.lost_exclusion |= unexcluded.contains(&time);
             if !period.is_listed || period.entered.is_none() {
                 (period.is_listed, period.entered) = (true, Some(now));
             }
@@ -151,16 +177,16 @@ impl Oracle {
     /// `listed` has the outstanding times that are stored together with `progress`.
     fn on_progress(&mut self, name: &str, progress: &Progress, listed: &BTreeSet<Wall>) {
         let (now, id) = (self.found.now, &progress.id);
-        let Some(request) = self.all[name].ledger.requests.get(id).filter(|it| it.done.is_none()).cloned() else {
-            return;
-        };
+        let is_open = |request: &&Request| request.done.is_none() && request.removed.is_none();
+        let Some(request) = self.all[name].ledger.requests.get(id).filter(is_open).cloned() else { return };
         let through = progress.through.map(|at| at.timestamp_millis());
-        let is_complete = progress.done && request.removed.is_none();
+        let is_complete = progress.done && request.cancelled.is_none();
         match request.kind {
             Kind::Backfill if is_complete => self.on_backfill_progress(name, id, &request, *request.range.end()),
             Kind::Backfill if through > request.through => {
                 self.on_backfill_progress(name, id, &request, through.unwrap());
             }
+            Kind::Repetition if self.has_younger_upstream(&self.all[name], &request) => {}
             Kind::Repetition | Kind::Dismissal if is_complete => {
                 self.all[name].check_complete(id, &request, listed, &mut self.found);
             }
@@ -198,7 +224,7 @@ impl Oracle {
             if wanted == Wanted::No || Some(time) <= backfill.through || period.has_run_of(id) {
                 continue;
             }
-            if self.may_lack_input(watched, time) {
+            if self.may_lack_input(watched, time) || self.has_younger_upstream(watched, backfill) {
                 passed_over.push((time, wanted));
             } else if wanted == Wanted::Yes {
                 self.found.blame(Invariant::NoTimeForgotten, watched, time, &format!("is left out by backfill {id}"));
@@ -214,13 +240,20 @@ impl Oracle {
         }
     }
 
+    /// Whether all that is known of the upstream can have begun after `request` was made. Its inputs are lost then.
+    fn has_younger_upstream(&self, watched: &Watched, request: &Request) -> bool {
+        watched.upstream(&self.all).is_some_and(|upstream| upstream.forgotten >= Some(request.made))
+    }
+
     /// Whether an input of `time` can be outstanding without a repair, while the upstream has succeeded for a later time.
     fn may_lack_input(&self, watched: &Watched, time: Wall) -> bool {
         let Some(upstream) = watched.upstream(&self.all) else { return false };
         let known = upstream.faults.known_at(watched.ledger.faults.known_at(self.found.now));
-        let window = watched.ledger.previous_times(time).map(|previous| previous + 1);
-        let first = window.chain(upstream.newest_times(time)).min().unwrap();
-        upstream.periods.range(first..=time).any(|(input, period)| {
+        let inputs = watched.ledger.widest_inputs(upstream, time);
+        if self.all[watched.ledger.version.after.as_ref().unwrap()].report.has_remainder_in(&inputs) {
+            return true;
+        }
+        upstream.periods.range(inputs).any(|(input, period)| {
             let may_be_lost = period.may_be_lost(|run| !run.was_active_since(known) && !run.may_be_hidden);
             let is_repeated = period.runs.iter().any(|run| run.created < known && run.end.is_none());
             (may_be_lost || period.dismissed >= Some(known)) && !is_repeated && upstream.has_success_from(input + 1)
@@ -238,10 +271,15 @@ impl Oracle {
         }
         if changed.change == Change::Added {
             watched.ledger.periods.entry(job.time).or_default();
-            watched.check_start(&job, &mut self.found);
-            self.check_due(&job);
-            self.check_inputs(&job);
-            return self.all.get_mut(&job.owner).unwrap().ledger.on_start(now, &job);
+            let is_by_built_in = changed.by.is_none();
+            if is_by_built_in {
+                self.found.count("run by the built-in controller", &job.owner, job.time);
+            } else {
+                watched.check_start(&job, &mut self.found);
+                self.check_due(&job);
+                self.check_inputs(&job);
+            }
+            return self.all.get_mut(&job.owner).unwrap().ledger.on_start(now, &job, is_by_built_in);
         }
         let is_deleted = changed.change == Change::Deleted || changed.object.deleting;
         let end = match changed.by {
@@ -254,7 +292,7 @@ impl Oracle {
         watched.ledger.on_job(now, &job, end, is_deleted);
     }
 
-    /// No Job is for an excluded time, unless a backfill has ignored the exclusion.
+    /// No Job is for an excluded time, unless the policies of an upstream were switched off.
     fn check_due(&mut self, job: &JobVersion) {
         let watched = &self.all[&job.owner];
         let (ledger, period) = (&watched.ledger, &watched.ledger.periods[&job.time]);
@@ -262,7 +300,8 @@ impl Oracle {
             Some(Kind::Backfill) => self.may_ignore_exclusion(watched, job.time),
             Some(Kind::Repetition) => period.lost_exclusion || !period.runs.is_empty(),
             // Without `missed-runs: all`, another success of the upstream can stand in for its excluded time.
-            _ => ledger.version.after.is_some() && ledger.wants_all() == Wanted::No && ledger.is_excluded(job.time),
+            _ if ledger.wants_all() == Wanted::No => ledger.version.after.is_some() && ledger.is_excluded(job.time),
+            _ => self.may_ignore_exclusion(watched, job.time),
         };
         if !ledger.may_run(job.time) && !is_excused {
             let what = format!("is excluded or not scheduled, but has the Job {}", job.name);
@@ -270,17 +309,18 @@ impl Oracle {
         }
     }
 
-    /// Whether a backfill can take `time` for wanted although an upstream excludes it. That upstream lacks its label, so
-    /// its policies do not apply, or the input has had a run for that reason.
+    /// Whether a run can take `time` for wanted although an upstream excludes it. That upstream lacks its label, so
+    /// its policies do not apply, or an input has had a run for that reason.
     fn may_ignore_exclusion(&self, watched: &Watched, time: Wall) -> bool {
         let Some(upstream) = watched.upstream(&self.all) else { return false };
-        let is_in_play =
-            |input: Wall| upstream.periods[&input].lost_exclusion || !upstream.periods[&input].runs.is_empty();
-        watched.ledger.is_excluded(time)
-            && (self.has_lapse_in_chain(upstream) || upstream.newest_times(time).any(is_in_play))
+        if !watched.ledger.is_excluded(time) {
+            return false;
+        }
+        let mut inputs = upstream.periods.range(watched.ledger.widest_inputs(upstream, time));
+        self.has_lapse_in_chain(upstream) || inputs.any(|(_, input)| input.lost_exclusion || !input.runs.is_empty())
     }
 
-    /// Whether the leader can take `first` or one of its upstreams for a CronJob without the label for adoption.
+    /// Whether the leader can take `first` or one of its upstreams for a CronJob that is missing or not adopted.
     fn has_lapse_in_chain(&self, first: &Ledger) -> bool {
         let now = self.found.now;
         let mut chain =
@@ -296,8 +336,7 @@ impl Oracle {
         if is_scheduled && watched.ledger.wants_all().min(upstream.wants_all()) != Wanted::Yes {
             return;
         }
-        let previous = watched.ledger.previous_times(job.time).chain(watched.ledger.guessed_previous_times(job.time));
-        let window = previous.max().map_or(job.time, |previous| previous + 1);
+        let window = watched.ledger.previous_times(job.time).max().map_or(job.time, |previous| previous + 1);
         let first = window.min(upstream.newest_times(job.time).max().unwrap());
         let known = upstream.faults.known_at(self.found.now);
         let mut successes = 0;
@@ -387,7 +426,7 @@ impl Watched {
             } else if let Some(entered) = period.entered {
                 if period.has_success_since(ledger.faults.known_at(entered)) {
                     found.count("repaired", name, time);
-                } else {
+                } else if period.dismissed <= Some(entered) {
                     found.blame(Invariant::NoTimeForgotten, self, time, "is no longer outstanding");
                 }
             } else if period.runs.iter().any(Run::is_called_off) {
@@ -407,7 +446,7 @@ impl Watched {
             blame(Invariant::ResultKept, "is wanted, but there is no finalizer on");
         }
         // The schedule can repeat a run if a fault has hidden the Job, and a user has deleted it.
-        let is_excused = |run: &Run| run.request.is_none() && run.may_be_hidden;
+        let is_excused = |run: &Run| run.request.is_none() && run.may_be_hidden || run.is_erased();
         if period.runs.iter().any(|run| run.request == job.request && !is_excused(run)) {
             blame(Invariant::AtMostOneJob, "is started again by");
         }

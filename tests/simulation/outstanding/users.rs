@@ -1,12 +1,14 @@
 //! The CronJobs of this subject, and what their users and the built-in controller do to them.
 
+use std::collections::BTreeSet;
+
 use chrono::TimeDelta;
 use http::Method;
 use serde_json::{Value, json};
 
 use super::ledger::{Slot, Timetable};
-use super::objects::{JobVersion, LABEL, PREFIX, annotation};
-use super::{NAMESPACE, Periods, is_marked};
+use super::objects::{CANCELLED, JobVersion, LABEL, PREFIX, annotation};
+use super::{NAMESPACE, Periods, deploys, freezes, is_marked};
 use crate::deeds::{Api, Deed, Named, cronjobs, jobs};
 use crate::engine::{Dice, HOUR, MINUTE, Ms, Plan, SECOND, Wall, What, World, collection, ms};
 use crate::manifests::manifest;
@@ -16,7 +18,6 @@ use crate::people::CronSpec;
 const KEPT_REQUESTS: usize = 9;
 /// How many successful Jobs a CronJob keeps, and how many failed ones.
 const HISTORY_LIMIT: usize = 1;
-/// Each upstream is due at every full hour. So its newest time up to T is excluded just if T is in one of these hours.
 const EXCLUDED: &str = "03:00..04:00; 09:00..10:00; 15:00..16:00; 21:00..22:00";
 
 #[derive(Clone, Debug)]
@@ -28,6 +29,12 @@ pub(super) enum Action {
         id: String,
         most: usize,
     },
+    /// Marks a request as cancelled, if it is still there.
+    Cancel {
+        cron: Named,
+        id: String,
+    },
+    Deploy(Named, deploys::Step),
     /// The built-in controller's upkeep of all CronJobs.
     CleanUp(Vec<Named>),
     /// Kills every replica. The effects last for the given time.
@@ -75,6 +82,7 @@ pub(super) fn crons(seed: u64) -> Vec<Cron> {
         cron("overdue", &[(0, 30)], "Allow", 10, &[ALL, ("max-duration", "1m")]),
         cron("replaced", &[(0, 30), (0, 12)], "Replace", 900, &[ALL]),
         cron("plain", &[(0, 30), (3, 20)], "Replace", 600, &[]),
+        cron(freezes::CRONJOB, &[(0, 15)], "Forbid", 120, &[ALL]),
     ]
 }
 
@@ -82,8 +90,24 @@ fn expression((first, step): (Wall, Wall)) -> String {
     format!("{first}-59/{step} * * * *")
 }
 
+fn has_minute((first, step): (Wall, Wall), minute: Wall) -> bool {
+    minute % 60 >= first && (minute % 60 - first) % step == 0
+}
+
+fn schedule_of(cronjob: &Value) -> (Wall, Wall) {
+    let minutes = cronjob["spec"]["schedule"].as_str().unwrap().split(' ').next().unwrap();
+    let (first, step) = minutes.split_once("-59/").unwrap();
+    (first.parse().unwrap(), step.parse().unwrap())
+}
+
+/// Whether the schedule of `cronjob` has this minute since 1970.
+pub(super) fn is_scheduled(cronjob: &Value, minute: Wall) -> bool {
+    has_minute(schedule_of(cronjob), minute)
+}
+
 impl Cron {
-    fn manifest(&self, seed: u64) -> Value {
+    /// The CronJob, after the objects that it needs.
+    fn manifests(&self, plan: &Plan<Periods>) -> Vec<Value> {
         let spec = json!({"schedule": expression(self.schedules[0]), "concurrencyPolicy": self.policy,
             "successfulJobsHistoryLimit": HISTORY_LIMIT, "failedJobsHistoryLimit": HISTORY_LIMIT});
         let mut annotations = json!({"sandbox.cronjob-controller.dev/duration": format!("{}s", self.duration_s)});
@@ -98,26 +122,53 @@ impl Cron {
         for (key, value) in self.annotations {
             object["metadata"]["annotations"][format!("{PREFIX}{key}")] = json!(value);
         }
-        if is_marked(seed) {
+        if is_marked(plan.seed) {
             object["metadata"]["labels"][LABEL] = "true".into();
             object["spec"]["startingDeadlineSeconds"] = 0.into();
         }
-        object
+        if self.named.name == freezes::CRONJOB { vec![freezes::apply(plan, &mut object), object] } else { vec![object] }
     }
 
     fn has(&self, name: &str) -> bool {
         self.annotations.iter().any(|(key, _)| *key == name)
     }
 
+    /// For each schedule that its upstreams can have, whether it skips its time `minute` under `schedule`. It does if that
+    /// is excluded, or if all its inputs are skipped.
+    fn skips(&self, all: &[Self], schedule: (Wall, Wall), minute: Wall) -> BTreeSet<bool> {
+        let Some((_, name)) = self.annotations.iter().find(|(key, _)| *key == "after") else {
+            return [self.has("exclude") && minute / 60 % 6 == 3].into();
+        };
+        let upstream = all.iter().find(|cron| cron.named.name == *name).unwrap();
+        let previous = (0..minute).rfind(|minute| has_minute(schedule, *minute)).unwrap();
+        let mut verdicts = BTreeSet::new();
+        for &theirs in upstream.schedules {
+            let newest = (0..=minute).rfind(|minute| has_minute(theirs, *minute)).unwrap();
+            let inputs = (newest.min(previous + 1)..=minute).filter(|minute| has_minute(theirs, *minute));
+            let skipped = Vec::from_iter(inputs.map(|input| upstream.skips(all, theirs, input)));
+            verdicts.extend(skipped.iter().all(|input| input.contains(&true)).then_some(true));
+            verdicts.extend(skipped.iter().any(|input| input.contains(&false)).then_some(false));
+        }
+        verdicts
+    }
+
     pub(super) fn timetable(&self, plan: &Plan<Periods>, cronjob: &Value) -> Timetable {
-        let (first, step) = self.schedules.iter().find(|it| cronjob["spec"]["schedule"] == expression(**it)).unwrap();
-        let start = plan.start.timestamp() / 60;
+        let (all, schedule, start) = (crons(plan.seed), schedule_of(cronjob), plan.start.timestamp() / 60);
         let minutes = start - 6 * 60..start + (plan.chaos / MINUTE) as Wall + 6 * 60;
         let slot = |minute: Wall| {
-            let is_excluded = (self.has("exclude") || self.has("after")) && minute / 60 % 6 == 3;
-            (minute * 60_000, if is_excluded { Slot::Excluded } else { Slot::Due(minute * 60_000) })
+            let (time, skips) = (minute * 60_000, self.skips(&all, schedule, minute));
+            // Without `missed-runs: all`, a scheduled run has only the newest input. The upstream is due each full hour.
+            let lacks_newest = self.has("after") && !self.has("missed-runs") && minute / 60 % 6 == 3;
+            let slot = match (skips.contains(&true), skips.contains(&false)) {
+                _ if self.named.name == freezes::CRONJOB => freezes::slot(plan, time),
+                (true, true) => Slot::ByUpstreamSchedule,
+                (true, false) => Slot::Excluded,
+                _ if lacks_newest => Slot::Paused,
+                _ => Slot::Due(time),
+            };
+            (time, slot)
         };
-        minutes.filter(|minute| minute % 60 >= *first && (minute % 60 - first) % step == 0).map(slot).collect()
+        minutes.filter(|minute| has_minute(schedule, *minute)).map(slot).collect()
     }
 
     fn edit(&self, patch: Value) -> Action {
@@ -131,6 +182,12 @@ impl Cron {
             let deed = Deed::DeleteJob { cron: self.named.clone(), pick: dice.number() };
             actions.push((draw_time(dice, plan), Action::User(deed)));
         }
+        let suspend = |is_suspended: bool| self.edit(json!({"spec": {"suspend": is_suspended}}));
+        if self.named.name == freezes::CRONJOB {
+            for span in freezes::suspensions(plan) {
+                actions.extend([(span.start, suspend(true)), (span.end, suspend(false))]);
+            }
+        }
         for _ in 0..1 + plan.chaos / (8 * HOUR) {
             let from = draw_time(dice, plan);
             let until = (from + dice.between(1, 3 * HOUR)).min(plan.chaos - 1);
@@ -140,7 +197,6 @@ impl Cron {
                 actions.push((at, self.edit(json!({"spec": {"schedule": schedule}}))));
             }
             if dice.percent(40) {
-                let suspend = |is_suspended: bool| self.edit(json!({"spec": {"suspend": is_suspended}}));
                 actions.extend([(from, suspend(true)), (until, suspend(false))]);
             } else if is_marked(plan.seed) && dice.percent(40) {
                 let label = |value: Option<&str>| self.edit(json!({"metadata": {"labels": {LABEL: value}}}));
@@ -150,13 +206,14 @@ impl Cron {
         actions
     }
 
-    /// Users make these requests. They call some off, and delete one Job of others.
+    /// Users make these requests. They call some off or erase them, and delete one Job of others.
     fn requests(&self, dice: &mut Dice, mut requests: Vec<(Ms, String)>) -> Vec<(Ms, Action)> {
         let annotate = |annotations: Value| self.edit(json!({"metadata": {"annotations": annotations}}));
         let key = |number: usize| format!("{PREFIX}run.r{number}");
         let mut actions = Vec::new();
         requests.sort_by_key(|(at, _)| *at);
         for (number, (at, request)) in requests.into_iter().enumerate() {
+            let can_be_cancelled = request != "now" && !request.starts_with("dismiss");
             let mut annotations = json!({key(number): request});
             if let Some(old) = number.checked_sub(KEPT_REQUESTS) {
                 annotations[key(old)] = Value::Null;
@@ -165,8 +222,12 @@ impl Cron {
             let delete = |most| Action::DeleteJobsOf { cron: self.named.clone(), id: format!("r{number}"), most };
             let later = at + dice.between(1, self.duration_s * SECOND);
             match dice.between(0, 9) {
-                0 | 1 => {
-                    actions.push((later, annotate(json!({key(number): null}))));
+                way @ (0 | 1) => {
+                    let stop = match way {
+                        0 if can_be_cancelled => Action::Cancel { cron: self.named.clone(), id: format!("r{number}") },
+                        _ => annotate(json!({key(number): null})),
+                    };
+                    actions.push((later, stop));
                     actions.push((later + dice.pick(&[0, 6 * SECOND, 10 * SECOND]), delete(usize::MAX)));
                 }
                 2 => actions.push((later, delete(1))),
@@ -181,7 +242,7 @@ impl Cron {
 pub(super) fn draw(dice: &mut Dice, plan: &Plan<Periods>) -> Vec<(Ms, Action)> {
     let crons = crons(plan.seed);
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}});
-    let objects = [namespace].into_iter().chain(crons.iter().map(|cron| cron.manifest(plan.seed))).collect();
+    let objects = [namespace].into_iter().chain(crons.iter().flat_map(|cron| cron.manifests(plan))).collect();
     let mut actions = vec![(0, Action::User(Deed::Apply(objects)))];
 
     // Users paste some commands for each CronJob of the chain, upstream first.
@@ -212,6 +273,7 @@ pub(super) fn draw(dice: &mut Dice, plan: &Plan<Periods>) -> Vec<(Ms, Action)> {
         actions.extend([(from, Action::KillAll(until - from + failover)), (until, Action::StartAll)]);
         faults.push((from, until));
     }
+    deploys::add(&mut actions, &crons, plan);
     if is_marked(plan.seed) {
         let clean_up = Action::CleanUp(crons.into_iter().map(|cron| cron.named).collect());
         let times = faults.into_iter().flat_map(|(from, until)| (from..until).rev().step_by(2 * MINUTE as usize));
@@ -221,7 +283,7 @@ pub(super) fn draw(dice: &mut Dice, plan: &Plan<Periods>) -> Vec<(Ms, Action)> {
 }
 
 /// Any time, or one just before or during a fault.
-fn draw_time(dice: &mut Dice, plan: &Plan<Periods>) -> Ms {
+pub(super) fn draw_time(dice: &mut Dice, plan: &Plan<Periods>) -> Ms {
     if plan.troubles.is_empty() || dice.percent(50) {
         return dice.time(plan.chaos - 1).clamp(SECOND, plan.chaos - 1);
     }
@@ -258,6 +320,13 @@ impl Action {
                     world.delete(jobs(cron.api), NAMESPACE, &job.name).await;
                 }
             }
+            Self::Cancel { cron, id } => {
+                let stored = world.sandbox.get(cronjobs(cron.api), NAMESPACE, &cron.name).unwrap();
+                let Some(request) = annotation(&stored, &format!("run.{id}")) else { return };
+                let annotations = json!({format!("{PREFIX}run.{id}"): format!("{CANCELLED}{request}")});
+                Deed::Edit { cron, patch: json!({"metadata": {"annotations": annotations}}) }.act(world).await;
+            }
+            Self::Deploy(cron, step) => step.act(world, &cron).await,
             Self::CleanUp(crons) => {
                 for cron in crons {
                     clean_up(world, &cron).await;
@@ -282,7 +351,7 @@ impl Action {
 }
 
 /// The Jobs of a CronJob, in the order of their creation.
-fn jobs_of(world: &World, cron: &Named) -> Vec<JobVersion> {
+pub(super) fn jobs_of(world: &World, cron: &Named) -> Vec<JobVersion> {
     let mut all: Vec<Value> = world.sandbox.with_store(|store| {
         let all = store.collection(jobs(cron.api)).unwrap().range(NAMESPACE, None);
         all.filter(|job| job.name().starts_with(&cron.name)).map(|job| job.value()).collect()
@@ -293,9 +362,9 @@ fn jobs_of(world: &World, cron: &Named) -> Vec<JobVersion> {
 
 /// The built-in controller starts no run of an adopted CronJob. It still takes the Jobs that have ended or are gone out
 /// of `status.active`, and enforces the history limits.
-async fn clean_up(world: &mut World, cron: &Named) {
+pub(super) async fn clean_up(world: &mut World, cron: &Named) {
     let all = jobs_of(world, cron);
-    let stored = world.sandbox.get(cronjobs(cron.api), NAMESPACE, &cron.name).unwrap();
+    let Some(stored) = world.sandbox.get(cronjobs(cron.api), NAMESPACE, &cron.name) else { return };
     if let Some(listed) = stored["status"]["active"].as_array() {
         let is_active = |listed: &&Value| all.iter().any(|job| listed["name"] == job.name && !job.has_ended());
         let active: Vec<_> = listed.iter().filter(is_active).collect();
