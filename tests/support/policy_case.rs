@@ -54,7 +54,7 @@ pub(crate) struct PolicyCase {
     exclude: Option<Pattern>,
     calendar: Option<Pattern>,
     /// `pause-until`, `not-before` and `not-after`.
-    bounds: [Option<Time>; 3],
+    pub(crate) bounds: [Option<Time>; 3],
 }
 
 #[derive(Clone, Copy, Debug)]

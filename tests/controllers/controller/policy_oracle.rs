@@ -33,7 +33,12 @@ fn expected(case: &PolicyCase, slots: &[Slot], [down, up, end]: [Time; 3]) -> Ve
         let last = runs.last().map(|run| run.0);
         let mut pending: Vec<_> =
             slots.iter().filter(|slot| Some(slot.scheduled) > last && slot.start <= now).collect();
-        let Some(newest) = pending.last().filter(|newest| newest.is_allowed) else { continue };
+        let Some(newest) = pending.last() else { continue };
+        let [_, _, not_after] = case.bounds;
+        let finishes_backlog = case.missed_runs == "all" && not_after.is_some_and(|end| newest.scheduled > end);
+        if !newest.is_allowed && !finishes_backlog {
+            continue;
+        }
         let count = match case.missed_runs {
             "all" => case.limit,
             "skip" => usize::from(now - newest.start < TimeDelta::minutes(1)),
