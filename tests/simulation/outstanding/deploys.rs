@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use http::Method;
 use serde_json::{Value, json};
 
-use super::objects::{LABEL, PREFIX, wall};
+use super::objects::{LABEL, PREFIX, annotation, wall};
 use super::users::{Action, Cron, clean_up, draw_time, is_scheduled, jobs_of};
 use super::{NAMESPACE, Periods, is_marked};
 use crate::deeds::{Api, Deed, Named, cronjobs, jobs};
@@ -26,7 +26,10 @@ pub(super) enum Step {
         is_backup: bool,
     },
     Create(Kept),
-    /// The built-in controller starts the newest due run, if that is later than this time. It ignores all policies.
+    /// Releases the CronJob, unless it has no history yet. A first adoption owes nothing from before.
+    Release,
+    /// If the CronJob is released, the built-in controller starts the newest due run, if that is later than this time. It
+    /// ignores all policies.
     RunBuiltIn(Wall),
 }
 
@@ -88,16 +91,17 @@ fn release(actions: &mut Vec<(Ms, Action)>, cron: &Named, span: Range<Ms>, plan:
         _ => false,
     };
     postpone(actions, cron, &span, edits_label);
-    let mark = |label: Option<&str>, deadline_s: Option<u64>| {
-        let patch = json!({"metadata": {"labels": {LABEL: label}}, "spec": {"startingDeadlineSeconds": deadline_s}});
-        Action::User(Deed::Edit { cron: cron.clone(), patch })
-    };
-    actions.push((span.start, mark(None, None)));
+    actions.push((span.start, Action::Deploy(cron.clone(), Step::Release)));
     let released = plan.start.timestamp_millis() + span.start as Wall;
     for at in span.clone().step_by(3 * MINUTE as usize).skip(1) {
         actions.push((at, Action::Deploy(cron.clone(), Step::RunBuiltIn(released))));
     }
-    actions.push((span.end, mark(Some("true"), Some(0))));
+    actions.push((span.end, Action::User(mark(cron, Some("true"), Some(0)))));
+}
+
+fn mark(cron: &Named, label: Option<&str>, deadline_s: Option<u64>) -> Deed {
+    let patch = json!({"metadata": {"labels": {LABEL: label}}, "spec": {"startingDeadlineSeconds": deadline_s}});
+    Deed::Edit { cron: cron.clone(), patch }
 }
 
 /// `stored` without its identity and its status. Only a backup has the history and the requests.
@@ -129,10 +133,12 @@ impl Step {
                 let manifest = kept.lock().unwrap().take();
                 world.request(Method::POST, &all, manifest).await;
             }
-            Self::RunBuiltIn(after) => {
+            Self::Release if annotation(&stored, "history").is_some() => mark(cron, None, None).act(world).await,
+            Self::RunBuiltIn(after) if stored["spec"]["startingDeadlineSeconds"].is_null() => {
                 clean_up(world, cron).await;
                 start_due_run(world, cron, after).await;
             }
+            Self::Release | Self::RunBuiltIn(_) => {}
         }
     }
 }

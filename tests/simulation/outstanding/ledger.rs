@@ -328,7 +328,11 @@ impl Ledger {
         for (time, period) in &mut self.periods {
             // Under a clock that is ahead it has started times that are still due for its successor.
             let is_early = self.faults.elapsed_at(*time) >= at;
-            period.runs.iter_mut().for_each(|run| run.may_be_hidden |= is_early || run.was_active_since(stored));
+            for run in &mut period.runs {
+                run.may_be_hidden |= is_early || run.was_active_since(stored);
+                // The garbage collector may take a few seconds.
+                run.end.get_or_insert((at, End::Deleted));
+            }
         }
         self.deleted = Some(at);
     }
