@@ -81,9 +81,18 @@ impl History {
     pub(crate) fn was_never_trimmed(&self, run: &FinishedRun) -> bool {
         let ends = self.log.trimmed_ends;
         match run.request {
-            Some(_) => Some(end_of(run)) > ends.requested,
+            Some(_) => Some(end_of(run)) > ends.requested && !self.has_dropped_backfill(run),
             None => Some(run.at) > self.log.trimmed_through || Some(end_of(run)) > ends.scheduled,
         }
+    }
+
+    /// Whether the progress of its backfill shows that `run` was recorded, although it has no entry. Unlike the end times,
+    /// that does not depend on a clock.
+    fn has_dropped_backfill(&self, run: &FinishedRun) -> bool {
+        let Some(progress) = run.request.as_ref().and_then(|id| self.progress(id)) else { return false };
+        let was_recorded =
+            progress.is_backfill && progress.through >= Some(run.at) && !progress.active.contains(&run.at);
+        was_recorded && !self.finished().any(|entry| entry.is_same(run))
     }
 
     /// Whether `time` is later than the end of every entry that was dropped.

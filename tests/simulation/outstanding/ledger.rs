@@ -340,7 +340,9 @@ impl Ledger {
     /// The one limit: the history was erased, and no leader may have had it in memory until `at`.
     pub(super) fn forget(&mut self, at: Ms) {
         let until = self.faults.stored_by(at);
-        for (_, period) in self.periods.range_mut(..=self.faults.walls(0..=until).1) {
+        // The API server's clock can have put the creation of a successor into the future.
+        let through = self.faults.walls(0..=until).1.max(self.version.last_run);
+        for (_, period) in self.periods.range_mut(..=through) {
             (period.at_most, period.entered) = (Some(Wanted::Maybe), None);
             period.runs.iter_mut().for_each(|run| run.wanted = Wanted::Maybe);
             if !period.runs.is_empty() {
@@ -494,7 +496,14 @@ impl Ledger {
     /// The times of `upstream` that can be inputs of `time`, under any of their schedules.
     pub(super) fn widest_inputs(&self, upstream: &Self, time: Wall) -> RangeInclusive<Wall> {
         let windows = self.previous_times(time).map(|previous| previous + 1);
-        windows.chain(upstream.newest_times(time)).min().unwrap_or(time)..=time
+        // Around an edit, neither schedule's newest time may have been due.
+        let newest_due = upstream.periods.range(..=time).rfind(|(_, period)| period.wanted == Wanted::Yes);
+        let newest_due = newest_due.map(|(due, _)| *due).filter(|due| upstream.was_edited_between(*due, time));
+        windows.chain(upstream.newest_times(time)).chain(newest_due).min().unwrap_or(time)..=time
+    }
+
+    fn was_edited_between(&self, from: Wall, to: Wall) -> bool {
+        self.eras.iter().skip(1).any(|era| (from..=to).contains(era.applies.start()))
     }
 
     /// The newest scheduled time up to `time`, by each schedule that it has had.

@@ -134,6 +134,7 @@ fn regression_seeds_pass() {
         (158, 24), // A backfilled time from before an edit was repeated with the window of the former schedule.
         (171, 24), // An excluded time became outstanding while the upstream's backfill had yet to leave it out.
         (279, 24), // A clock that stepped back behind an edit shortened the window of an older time.
+        (1053, 4), // The observer recorded a backfill's success again, which settled a later failure of its time.
     ]);
 }
 
