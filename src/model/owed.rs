@@ -93,6 +93,11 @@ impl Owed {
         self.times_within(minute_of(at)).next()
     }
 
+    /// Whether it has been decided if the scheduled time `at` is owed. A Job for a later time has a start that is not stored.
+    pub(crate) fn has_reached(&self, at: WallTime) -> bool {
+        Some(at) <= self.started_through.max(self.accounted)
+    }
+
     /// Takes in the present value of `pause-until`. A pause that is made longer or shorter keeps its start.
     pub(crate) fn on_pause(&mut self, until: Option<WallTime>, now: WallTime) {
         self.pause = match (self.pause, until) {

@@ -30,6 +30,11 @@ pub trait JobCache: Sync {
         None
     }
 
+    /// The request id and the scheduled time in the annotations of a Job, if the cache keeps them.
+    fn request_of(&self, _key: &ObjectKey) -> Option<(Arc<str>, WallTime)> {
+        None
+    }
+
     /// The last state of a recently deleted Job of this name, if the cache keeps it.
     fn last_state(&self, _key: &ObjectKey) -> Option<Arc<Job>> {
         None

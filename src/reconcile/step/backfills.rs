@@ -1,12 +1,14 @@
 //! The two ends of a backfill that starts no run at them: the controller accepts its request, and a user stops it by
 //! cancelling or erasing its annotation.
 
+use std::sync::Arc;
+
 use chrono::SubsecRound;
 
 use super::inputs::Inputs;
 use super::owed::{edit_outstanding, excluded_by_upstreams};
 use super::phase::PhaseContext;
-use crate::model::{History, Loss, OpenBackfill, RunKey, WallTime, later_of};
+use crate::model::{History, Job, Loss, OpenBackfill, RunKey, RunRequestProgress, WallTime, later_of};
 use crate::plan::{PREFIX, RequestKind, RunId, RunRequest};
 use crate::reconcile::ledger::Observation;
 
@@ -43,6 +45,28 @@ pub(super) fn stopped_backfills(inputs: &Inputs<'_>, history: &History) -> Vec<R
     };
     backfills.retain(|backfill| !is_wanted(backfill));
     backfills
+}
+
+/// The Jobs of open backfills that the history lacks, and that no search of the schedule finds, because an edit has removed
+/// their times.
+pub(super) fn runs_of_former_schedule(cx: &PhaseContext<'_, '_>) -> Vec<(RunId, Arc<Job>)> {
+    let (history, mut runs) = (cx.drafts.history(), Vec::new());
+    let has_open_range =
+        |progress: &RunRequestProgress| progress.open.as_ref().is_some_and(|open| open.range.is_some());
+    if !history.scheduling.requests.iter().any(has_open_range) {
+        return runs;
+    }
+    for job in &cx.drafts.children {
+        let Some((id, at)) = cx.inputs.cache.request_of(&job.key) else { continue };
+        let is_unrecorded = history.progress(&id).is_some_and(|it| has_open_range(it) && it.through < Some(at));
+        let is_removed = || cx.inputs.plan.pending_runs().is_ok_and(|runs| runs.first_time_from(at) != Some(at));
+        let run = RunId::Backfill(id, at);
+        if is_unrecorded && is_removed() && run.names(&cx.inputs.base).iter().any(|name| **name == *job.key.name) {
+            runs.push((run, job.clone()));
+        }
+    }
+    runs.sort_by_key(|(run, _)| run.time());
+    runs
 }
 
 /// Closes the requests that are cancelled or erased. Call it once it is known which of their runs have Jobs.

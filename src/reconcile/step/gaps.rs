@@ -25,7 +25,7 @@ enum Outcome {
     Started,
     /// It has got no Job.
     Missed,
-    /// A policy has skipped it, or it is owed already.
+    /// A policy has skipped it, it is owed already, or the history has taken in a backfill's success for it.
     Accounted,
     Unknown,
 }
@@ -146,10 +146,10 @@ fn outcome_of(cx: &PhaseContext<'_, '_>, owed: &Owed, jobs: &BTreeMap<i64, Arc<J
     let entry = history.scheduled().find(|run| unix_minutes(run.at) == minute);
     let has_succeeded =
         job.is_some_and(|job| job.succeeded) || entry.is_some_and(|run| run.result == JobResult::Succeeded);
-    if has_succeeded || owed.completed.contains(at) {
+    if has_succeeded {
         return Outcome::Succeeded;
     }
-    if owed.time_in_minute_of(at).is_some() {
+    if owed.completed.contains(at) || owed.time_in_minute_of(at).is_some() {
         return Outcome::Accounted;
     }
     if entry.is_some() || job.is_some_and(|job| job.finish.is_some()) {
@@ -247,7 +247,7 @@ pub(super) fn account_for_unseen_edit(cx: &mut PhaseContext<'_, '_>) {
         let is_still_scheduled = Some(*at) > cutoff && plan.time_after(*at - TimeDelta::seconds(1)) == Some(*at);
         let is_excluded = plan.pending_runs().is_ok_and(|pending_runs| pending_runs.exclusion(*at).is_some());
         let has_run = matches!(outcome_of(cx, &owed, &jobs, *at), Outcome::Succeeded | Outcome::Started);
-        !is_still_scheduled && !is_excluded && !has_run
+        !is_still_scheduled && !is_excluded && !has_run && !owed.completed.contains(*at)
     };
     let unlisted = if whole.count as usize > EXAMINED {
         Some(whole)

@@ -19,7 +19,7 @@ use crate::model::{
     ALL_TIME, FinishedRun, HISTORY_ANNOTATION, JobResult, Loss, MAX_SERIES, Outstanding, Owed, Reason, Role, RunKey,
     SkippedRuns, UnreadableField, WallTime, later_of, minute_of, unix_minutes,
 };
-use crate::plan::{PassedTimes, PendingRuns, Prospect, RequestKind, RunId, RunRequest, fingerprint};
+use crate::plan::{PassedTimes, PendingRuns, Plan, Prospect, RequestKind, RunId, RunRequest, fingerprint};
 use crate::reconcile::journal::Journal;
 
 /// How many owed times are examined for [`Owed::former_gap_s`], from the newest one back.
@@ -89,7 +89,7 @@ pub(super) fn owe_active_jobs(cx: &mut PhaseContext<'_, '_>) {
     for job in cx.drafts.children.iter().filter(|job| job.finish.is_none()) {
         times.extend(own_run(cx.inputs, cx.drafts.memory, job));
     }
-    for at in times.into_iter().filter(|at| Some(*at) > owed.started_through) {
+    for at in times.into_iter().filter(|at| !owed.has_reached(*at)) {
         on_started(cx, at);
     }
 }
@@ -109,9 +109,11 @@ pub(super) fn pass_over(
     owe_passed(cx, pending_runs, times);
 }
 
-/// Makes the `times` owed that have got no scheduled run, unless an upstream excludes them.
+/// Makes the `times` owed that have got no scheduled run, unless an upstream excludes them. They belong to the schedule of
+/// `pending_runs`, which an edit may have replaced.
 pub(super) fn owe_passed(cx: &mut PhaseContext<'_, '_>, pending_runs: &PendingRuns, times: PassedTimes) {
-    let passed_on = excluded_by_upstreams(cx, &times.listed, None);
+    let plan = cx.inputs.plan.with_schedule_of(pending_runs);
+    let passed_on = excluded_by_upstreams_in(cx, &plan, &times.listed, None);
     let journal = &mut cx.drafts.memory.runs.journal;
     journal.edit_owed(|owed| {
         owed.passed.add(times.listed.into_iter().filter(|at| !passed_on.contains(at)));
@@ -134,8 +136,18 @@ pub(super) fn excluded_by_upstreams(
     times: &[WallTime],
     request: Option<RequestKind>,
 ) -> BTreeSet<WallTime> {
+    excluded_by_upstreams_in(cx, &cx.inputs.plan, times, request)
+}
+
+/// Like [`excluded_by_upstreams`], with the windows that the `times` have in `plan`.
+fn excluded_by_upstreams_in(
+    cx: &PhaseContext<'_, '_>,
+    plan: &Plan,
+    times: &[WallTime],
+    request: Option<RequestKind>,
+) -> BTreeSet<WallTime> {
     match &cx.drafts.coordinator {
-        Some(coordinator) if !times.is_empty() => coordinator.excluded_by_upstreams(&cx.inputs.plan, times, request),
+        Some(coordinator) if !times.is_empty() => coordinator.excluded_by_upstreams(plan, times, request),
         _ => BTreeSet::new(),
     }
 }
@@ -176,7 +188,7 @@ pub(super) fn is_owed_by(cx: &PhaseContext<'_, '_>, run: &FinishedRun, is_new: b
     let Some(id) = &run.request else {
         let Some(owed) = &history.log.owed else { return false };
         let has_unstored_start = is_new
-            && Some(run.at) > owed.started_through
+            && !owed.has_reached(run.at)
             && cx.inputs.base.needs_every_time()
             && cx.inputs.role(cx.drafts.memory) != Role::Observes;
         return has_unstored_start || owed.time_in_minute_of(run.at).is_some();

@@ -138,6 +138,11 @@ impl Faults {
         self.near(at).is_some_and(|span| self.starts.iter().any(|start| (at..=*span.end()).contains(start)))
     }
 
+    /// Whether another leader can take over before the history has a change at `at`.
+    pub(super) fn may_change_leader_after(&self, at: Ms) -> bool {
+        self.failovers.iter().any(|failover| (at..=self.stored_by(at)).contains(failover))
+    }
+
     /// Whether it can be that no leader has a history in memory throughout `span`, in which the API server has none.
     pub(super) fn may_lose_memory(&self, span: &Span) -> bool {
         let (from, to) = (self.known_at(*span.start()), self.stored_by(*span.end()));

@@ -230,6 +230,7 @@ impl Request {
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) faults: Faults,
+    upstream_faults: Faults,
     /// The present version.
     pub(super) version: Version,
     eras: Vec<Era>,
@@ -242,8 +243,8 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    pub(super) fn new(faults: Faults) -> Self {
-        Self { faults, ..Self::default() }
+    pub(super) fn new(faults: Faults, upstream_faults: Faults) -> Self {
+        Self { faults, upstream_faults, ..Self::default() }
     }
 
     /// Whether it has always had `missed-runs: all`, at times, or never.
@@ -302,7 +303,9 @@ impl Ledger {
             return self.periods.range_mut(request.range).for_each(|(_, period)| period.dismiss(stored, 0));
         }
         let may_be_in_future = self.faults.walls(request.made..=at).0 < *request.range.end();
-        let is_accepted = self.faults.stored_by(request.made) < at && !may_be_in_future;
+        // A CronJob is invalid while its upstream is missing or not adopted, and accepts no request.
+        let was_invalid = self.upstream_faults.has_lapse_in(&(request.made..=self.faults.stored_by(request.made)));
+        let is_accepted = self.faults.stored_by(request.made) < at && !may_be_in_future && !was_invalid;
         let at_most = if is_accepted && request.cancelled.is_none() { Wanted::Yes } else { Wanted::Maybe };
         for time in Vec::from_iter(self.periods.range(request.range.clone()).map(|(time, _)| *time)) {
             let mut wanted = self.asks_for(&request, time).min(at_most);
@@ -349,6 +352,12 @@ impl Ledger {
                 let (request, end) = (Some(String::new()), Some((at, End::Forgotten)));
                 period.runs.push(Run { request, wanted: Wanted::Maybe, created: until, end, ..Run::default() });
             }
+        }
+        // The time of the last edit is lost too, so the present schedule applies from the last run on.
+        let timetable = &self.eras.last().unwrap().timetable;
+        for (time, _) in timetable.range(self.version.last_run + 1..).take_while(|(time, _)| **time <= through) {
+            let period = self.periods.get_mut(time).unwrap();
+            period.wanted = period.wanted.max(Wanted::Maybe.min(self.eras.last().unwrap().wants_all));
         }
         self.forgotten = Some(until);
     }
@@ -400,8 +409,9 @@ impl Ledger {
         if job.request.is_none() {
             self.pass(at, job.time);
         }
-        // Unless its Jobs may overlap, the leader has waited for the end of each earlier one.
-        let known = if self.version.allows_overlap || is_by_built_in { self.faults.known_at(at) } else { at + 1 };
+        // Unless its Jobs may overlap, the leader has waited for the end of each earlier one. Its successor may not know that.
+        let has_waited = !self.version.allows_overlap && !is_by_built_in && !self.faults.may_change_leader_after(at);
+        let known = if has_waited { at + 1 } else { self.faults.known_at(at) };
         let (name, request) = (job.name.clone(), job.request.clone());
         let run = Run { job: name, request, wanted, asked, created: at, known, ..Run::default() };
         let runs = &mut self.periods.get_mut(&job.time).unwrap().runs;

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::faults::{Faults, STORED_WITHIN};
 use super::ledger::{End, Ledger, Request, Run, Slot, Timetable, Wanted};
-use super::objects::{JobVersion, Kind, Progress, Report, Version};
+use super::objects::{JobVersion, Kind, Progress, Report, Version, annotation};
 use crate::engine::{Changed, Entry, Invariant, Ms, Plan, Subject, Tally, Violation, Wall, What, text_of};
 
 struct Watched {
@@ -68,13 +68,18 @@ pub(crate) fn judge<S: Subject>(
                 watched.ledger.on_deletion(*at);
             }
             "cronjobs" => {
+                let (cronjob, faults_of) =
+                    (changed.object.value(), |name: &str| faults.of_cronjob(namespace, name, entries));
                 oracle.all.entry(name.to_owned()).or_insert_with(|| Watched {
                     name: name.to_owned(),
-                    ledger: Ledger::new(faults.of_cronjob(namespace, name, entries)),
+                    ledger: Ledger::new(
+                        faults_of(name),
+                        annotation(&cronjob, "after").map(faults_of).unwrap_or_default(),
+                    ),
                     report: Report::default(),
                     check_at: None,
                 });
-                oracle.on_cronjob(name, &changed.object.value(), timetable);
+                oracle.on_cronjob(name, &cronjob, timetable);
             }
             "jobs" => oracle.on_job(changed),
             _ => {}
@@ -151,11 +156,14 @@ impl Oracle {
             self.on_progress(name, progress, &listed);
         }
 
-        let has_lapse = self.has_lapse_in_chain(&self.all[name].ledger);
         let watched = &self.all[name];
+        // A time that becomes owed in a lapse is outstanding only once no backfill is going to run it.
+        let has_lapse =
+            |time: Wall| self.has_lapse_in_chain(&watched.ledger, watched.ledger.faults.elapsed_at(time).min(now));
         let is_new = |time: &Wall| !watched.ledger.periods.get(time).is_some_and(|period| period.is_listed);
-        let has_lost_exclusion =
-            |time: &Wall| watched.ledger.is_excluded(*time) && (has_lapse || self.may_ignore_exclusion(watched, *time));
+        let has_lost_exclusion = |time: &Wall| {
+            watched.ledger.is_excluded(*time) && (has_lapse(*time) || self.may_ignore_exclusion(watched, *time))
+        };
         let unexcluded = BTreeSet::from_iter(listed.iter().copied().filter(is_new).filter(has_lost_exclusion));
         let watched = self.all.get_mut(name).unwrap();
         for time in watched.report.listed().difference(&listed) {
@@ -317,15 +325,17 @@ impl Oracle {
             return false;
         }
         let mut inputs = upstream.periods.range(watched.ledger.widest_inputs(upstream, time));
-        self.has_lapse_in_chain(upstream) || inputs.any(|(_, input)| input.lost_exclusion || !input.runs.is_empty())
+        self.has_lapse_in_chain(upstream, self.found.now)
+            || inputs.any(|(_, input)| input.lost_exclusion || !input.runs.is_empty())
     }
 
-    /// Whether the leader can take `first` or one of its upstreams for a CronJob that is missing or not adopted.
-    fn has_lapse_in_chain(&self, first: &Ledger) -> bool {
+    /// Whether the leader can take `first` or one of its upstreams for a CronJob that is missing or not adopted,
+    /// at some time from `since` until now.
+    fn has_lapse_in_chain(&self, first: &Ledger, since: Ms) -> bool {
         let now = self.found.now;
         let mut chain =
             std::iter::successors(Some(first), |ledger| Some(&self.all.get(ledger.version.after.as_ref()?)?.ledger));
-        chain.any(|ledger| ledger.faults.has_lapse_in(&(ledger.faults.known_at(now)..=now)))
+        chain.any(|ledger| ledger.faults.has_lapse_in(&(ledger.faults.known_at(since)..=now)))
     }
 
     /// A dependent starts only when the upstream owes no time in its window, nor its newest time before.

@@ -92,11 +92,18 @@ impl Debts {
         state.deleted.insert(last.key.clone(), (last, expiry));
     }
 
-    /// Forgets the CronJobs that were deleted too long ago.
-    pub(super) fn expire(&self, now: Instant) {
-        let mut state = self.0.lock();
+    /// Forgets the CronJobs that were deleted too long ago. One is kept while it `has_ignored_successor`, which cannot
+    /// inherit until it is adopted.
+    pub(super) fn expire(&self, now: Instant, has_ignored_successor: impl Fn(&ObjectKey) -> bool) {
+        let state = &mut *self.0.lock();
         while let Some((key, expiry)) = state.expiries.pop_front_if(|(_, expiry)| *expiry < now) {
-            if state.deleted.get(&key).is_some_and(|(_, last_expiry)| *last_expiry == expiry) {
+            let Some((_, last_expiry)) = state.deleted.get_mut(&key).filter(|(_, last)| *last == expiry) else {
+                continue;
+            };
+            if has_ignored_successor(&key) {
+                *last_expiry = now + INHERITED_WITHIN;
+                state.expiries.push_back((key, *last_expiry));
+            } else {
                 state.deleted.remove(&key);
             }
         }

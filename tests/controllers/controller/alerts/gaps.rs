@@ -202,3 +202,59 @@ async fn the_policy_without_a_run_history_gets_a_warning() {
     assert!(said.iter().any(|said| said.message.contains("--run-history=false")), "{said:?}");
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_adoption_does_not_settle_a_time_by_a_success_from_before_its_failed_backfill() {
+    let mut scene = Scene::adopted_until(2).await;
+    scene.suspend("08:00:40", true).await;
+    scene.until("08:01:10").await;
+    scene.request("good", "2026-03-01T08:01..2026-03-01T08:01").await;
+    scene.runs_from("08:01:20", "fail", "5s").await;
+    scene.request("bad", "2026-03-01T08:01..2026-03-01T08:01").await;
+    scene.runs_from("08:01:40", "complete", "5s").await;
+    assert_eq!(scene.outstanding().await, minutes([1]));
+    scene.world.kill().await;
+    scene.suspend("08:02:05", false).await;
+    scene.run_built_in_until("08:02:30").await;
+    scene.mark("true", json!(0)).await;
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:05:00").await;
+    assert_eq!(scene.outstanding().await, minutes([1]));
+    scene.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_excluded_time_is_not_owed_because_the_built_in_controller_has_run_it() {
+    for duration in ["5s", "50s"] {
+        let mut scene = Scene::adopted_until(1).await;
+        scene.runs_from("08:00:35", "fail", duration).await;
+        scene.world.kill().await;
+        scene.run_built_in_until("08:01:20").await;
+        scene.api.annotate(&scene.world, json!({"cronjob-controller.dev/exclude": "08:01..09:00"})).await;
+        scene.mark("true", json!(0)).await;
+        scene.restart(config(&TYPES)).await;
+        scene.until("08:05:00").await;
+        assert_eq!((scene.world.created("batch"), scene.outstanding().await), (2, vec![]), "{duration}");
+        scene.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backfill_reports_the_job_that_a_crash_has_left_unrecorded_although_an_edit_has_removed_its_time() {
+    let cronjob = annotated(failing(BATCH, "0,20,40 7 * * *"), "missed-runs", "all");
+    let mut scene = Scene::new(Mode::Adopted, BATCH, cronjob).await;
+    scene.runs_from("07:59:40", "fail", "30s").await;
+    scene.api.edit(&scene.world, json!({"concurrencyPolicy": "Forbid"})).await;
+    scene.request("hour", "2026-03-01T07:00..2026-03-01T07:30").await;
+    scene.until("08:00:00").await;
+    scene.fail_writes(500);
+    scene.until("08:00:25").await;
+    assert_eq!(scene.world.created("batch"), 2);
+    scene.world.kill().await;
+    scene.world.sandbox.heal();
+    scene.api.edit(&scene.world, json!({"schedule": "0,30 7 * * *"})).await;
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:05:00").await;
+    assert_eq!(scene.outstanding().await, ["07:00:00", "07:20:00", "07:30:00"].map(today));
+    scene.end().await;
+}

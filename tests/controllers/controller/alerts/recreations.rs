@@ -36,3 +36,22 @@ async fn the_notice_of_a_deletion_names_the_times_that_were_owed_or_waiting() {
     assert!(post.contains("*was deleted*") && post.contains(&minutes([0, 5, 6]).join(", ")), "{post}");
     scene.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_successor_that_is_created_in_time_inherits_even_if_it_is_adopted_much_later() {
+    let cronjob = annotated(failing(BATCH, DAILY), "missed-runs", "all");
+    let mut scene = Scene::idle(Mode::Adopted, BATCH, cronjob.clone()).await;
+    scene.world.options.scope = CronJobScope::Marked;
+    scene.mark("true", json!(0)).await;
+    scene.world.run_jobs_with_pods();
+    scene.restart(config(&TYPES)).await;
+    scene.until("08:01:00").await;
+    scene.world.delete(BATCH.cronjobs(), "default", "c").await;
+    scene.until("08:01:05").await;
+    scene.world.create(&cronjob).await;
+    scene.until("08:30:00").await;
+    scene.mark("true", json!(0)).await;
+    scene.until("08:31:00").await;
+    assert_eq!(scene.outstanding().await, minutes([0]));
+    scene.end().await;
+}

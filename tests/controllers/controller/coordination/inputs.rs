@@ -88,3 +88,16 @@ async fn a_late_scheduled_run_does_not_replace_the_job_that_the_same_reconcile_h
     assert_eq!(crowd.outcomes("report"), ["02:00 succeeded", "08:00 succeeded", "09:00 succeeded"]);
     crowd.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_time_that_an_edit_drops_has_the_inputs_of_its_own_schedule() {
+    let crowd = Crowd::new(APIS[0]);
+    crowd.add("etl", "*/20 * * * *", "1m", json!({"missed-runs": "all", "exclude": "Sun 08:10..09:00"})).await;
+    let mail = APIS[0].cronjob("10,40 8 * * *", "1m", json!({"suspend": true}));
+    crowd.add_with("mail", mail, json!({"after": "etl", "missed-runs": "all"})).await;
+    crowd.until("08:45:00").await;
+    crowd.edit("mail", json!({"spec": {"schedule": "0 * * * *"}})).await;
+    crowd.until("08:50:00").await;
+    assert_eq!(crowd.outstanding("mail").await, ["03-01T08:10"]);
+    crowd.end().await;
+}
