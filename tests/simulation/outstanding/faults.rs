@@ -164,6 +164,13 @@ impl Faults {
         (earliest, latest)
     }
 
+    /// Whether the slowest or the fastest clock was set back during `span`.
+    pub(super) fn has_step_back_in(&self, span: &Span) -> bool {
+        self.offsets.array_windows().any(|[(_, slowest, fastest), (at, new_slowest, new_fastest)]| {
+            span.contains(at) && (new_slowest < slowest || new_fastest < fastest)
+        })
+    }
+
     /// When the true time is `wall`.
     pub(super) fn elapsed_at(&self, wall: Wall) -> Ms {
         (wall - self.start).max(0) as Ms

@@ -233,6 +233,8 @@ pub(super) struct Ledger {
     upstream_faults: Faults,
     /// The present version.
     pub(super) version: Version,
+    /// The last scheduled run before its adoption has lapsed.
+    last_adopted_run: Wall,
     eras: Vec<Era>,
     pub(super) periods: BTreeMap<Wall, Period>,
     pub(super) requests: BTreeMap<String, Request>,
@@ -253,6 +255,9 @@ impl Ledger {
     }
 
     pub(super) fn on_version(&mut self, at: Ms, version: Version, timetable: impl FnOnce() -> Timetable) {
+        if !self.faults.has_lapse_in(&(at..=at)) {
+            self.last_adopted_run = version.last_run;
+        }
         if version.rules != self.version.rules {
             self.begin_era(at, &version, timetable());
         }
@@ -307,8 +312,12 @@ impl Ledger {
         let was_invalid = self.upstream_faults.has_lapse_in(&(request.made..=self.faults.stored_by(request.made)));
         let is_accepted = self.faults.stored_by(request.made) < at && !may_be_in_future && !was_invalid;
         let at_most = if is_accepted && request.cancelled.is_none() { Wanted::Yes } else { Wanted::Maybe };
+        self.owe_rest(at, id, &request, at_most);
+    }
+
+    fn owe_rest(&mut self, at: Ms, id: &str, request: &Request, at_most: Wanted) {
         for time in Vec::from_iter(self.periods.range(request.range.clone()).map(|(time, _)| *time)) {
-            let mut wanted = self.asks_for(&request, time).min(at_most);
+            let mut wanted = self.asks_for(request, time).min(at_most);
             // Only a leader that runs the whole chain knows which times the upstreams exclude.
             if self.version.after.is_some() && self.is_excluded(time) {
                 wanted = Wanted::Maybe;
@@ -354,11 +363,9 @@ impl Ledger {
             }
         }
         // The time of the last edit is lost too, so the present schedule applies from the last run on.
-        let timetable = &self.eras.last().unwrap().timetable;
-        for (time, _) in timetable.range(self.version.last_run + 1..).take_while(|(time, _)| **time <= through) {
-            let period = self.periods.get_mut(time).unwrap();
-            period.wanted = period.wanted.max(Wanted::Maybe.min(self.eras.last().unwrap().wants_all));
-        }
+        let era = self.eras.last_mut().unwrap();
+        era.may_apply = *era.may_apply.start().min(&(self.version.last_run + 1))..=*era.may_apply.end();
+        self.judge_periods();
         self.forgotten = Some(until);
     }
 
@@ -368,7 +375,7 @@ impl Ledger {
         if let Some(previous) = self.eras.last_mut() {
             previous.outdated = self.faults.stored_by(at);
             // A clock that was ahead has used up the previous schedule's times in advance.
-            previous.applies = *previous.applies.start()..=self.faults.walls(0..=previous.outdated).1;
+            previous.applies = *previous.applies.start()..=self.faults.walls(0..=previous.outdated).1.max(after);
             let is_rescheduled = !previous.timetable.keys().eq(timetable.keys());
             if is_rescheduled {
                 after = after.max(self.faults.walls(self.faults.known_at(at)..=previous.outdated).0);
@@ -380,9 +387,22 @@ impl Ledger {
         let applies = after + 1..=Wall::MAX;
         let earliest = if self.faults.may_be_unseen(at) { Wall::MIN } else { self.faults.walls(at..=at + 6 * HOUR).0 };
         let (last_run, wants_all) = (version.last_run, if version.wants_all { Wanted::Yes } else { Wanted::No });
-        let may_apply = earliest.max(last_run + 1)..=after;
+        let may_apply = earliest.max(self.last_adopted_run.min(last_run) + 1)..=after;
         self.eras.push(Era { timetable, wants_all, applies, may_apply, outdated: Ms::MAX, last_run });
+        self.judge_periods();
 
+        // The rest of a backfill whose erasure no leader has seen belongs to the new schedule.
+        let is_unseen = |request: &Request| request.removed.is_some_and(|removed| at <= self.faults.stored_by(removed));
+        let erased = self.requests.iter().filter(|(_, request)| request.kind == Kind::Backfill && is_unseen(request));
+        for (id, request) in Vec::from_iter(erased.map(|(id, request)| (id.clone(), request.clone()))) {
+            if request.done.is_none() {
+                self.owe_rest(at, &id, &request, Wanted::Maybe);
+            }
+        }
+    }
+
+    /// Sets which times the schedule wants.
+    fn judge_periods(&mut self) {
         let wants_all = self.wants_all();
         for (time, period) in &mut self.periods {
             let eras = self.eras.iter().filter(|era| era.applies.contains(time));
@@ -480,20 +500,25 @@ impl Ledger {
             || self.backfills_before(time, Ms::MAX).next().is_some()
     }
 
-    /// Whether a clock that was ahead made `time` outstanding before it was due, and a later run for it is active.
+    /// Whether `time` became outstanding under a clock that was ahead, and a later run for it is active.
     pub(super) fn runs_after_clock_step(&self, time: Wall) -> bool {
         let period = &self.periods[&time];
         let Some(entered) = period.entered else { return false };
-        let was_early = entered < self.faults.elapsed_at(time) && time <= self.faults.walls(0..=entered).1;
-        was_early && period.runs.iter().any(|run| run.end.is_none() && run.created > entered)
+        let mut later_runs = period.runs.iter().filter(|run| run.end.is_none() && run.created > entered);
+        later_runs
+            .any(|run| entered < self.faults.elapsed_at(time) || self.faults.has_step_back_in(&(entered..=run.created)))
     }
 
     /// Whether `time` has certainly been owed or still to start from `since` until now.
     pub(super) fn has_owed_since(&self, time: Wall, since: Ms) -> bool {
         let period = &self.periods[&time];
         let mut backfills = self.backfills_before(time, Ms::MAX);
-        period.lacks_scheduled_run()
-            || period.owed_runs().any(|run| run.asked < since)
+        // The leader may have carried it out, and has yet to store that.
+        let is_being_dismissed = self.requests.values().any(|request| {
+            request.kind == Kind::Dismissal && request.range.contains(&time) && request.was_open_since(Ms::MAX)
+        });
+        let is_owed = period.lacks_scheduled_run() || period.owed_runs().any(|run| run.asked < since);
+        is_owed && !is_being_dismissed
             || backfills.any(|backfill| backfill.made < since && self.asks_for(backfill, time) == Wanted::Yes)
     }
 
