@@ -151,11 +151,12 @@ impl Target<'_> {
         }
     }
 
-    /// Warns of times in `range` that no command can name one by one. `advice` says what to do about them.
+    /// Warns of times in `range` that no command can name one by one. `advice` introduces the command that dismisses them.
     pub(super) fn warn_of_unlisted(&self, set: &Outstanding, range: &RangeInclusive<WallTime>, advice: &str) {
         if let Some(rest) = set.remainder().filter(|rest| rest.overlaps(range)) {
+            let dismiss = self.command("dismiss", &self.range_flags(rest.first, rest.last));
             let rest = rest.describe(|at| text::timestamp(at, self.snapshot.zone(self.as_of)));
-            self.warn(&format!("some outstanding times are not listed: {rest}. {advice}"));
+            self.warn(&format!("some outstanding times are not listed: {rest}. {advice}: {dismiss}"));
         }
     }
 }
@@ -220,8 +221,11 @@ pub(crate) async fn backfill_failed(
 ) -> anyhow::Result<Vec<WallTime>> {
     target.require_controller(ONLY_ADOPTED).await?;
     let plan = target.valid_plan()?;
-    let advice = "Backfill those that you need with --from and --to, and then dismiss them";
-    target.warn_of_unlisted(&plan.outstanding(), &range, advice);
+    target.warn_of_unlisted(
+        &plan.outstanding(),
+        &range,
+        "Backfill those that you need with --from and --to. Then clear them all",
+    );
     let times = times_to_repeat(&plan, &range);
     let (Some(&first), Some(&last)) = (times.first(), times.last()) else {
         target.announce(&why_nothing_is_requested(&plan, &range));

@@ -9,6 +9,7 @@ use tokio::sync::OnceCell;
 
 use crate::api::wire;
 use crate::client::{Client, CommandReporter, DryRun, FieldPath, Leader};
+use crate::model::WallTime;
 use crate::plan::PREFIX;
 use crate::query::{AsOf, CronJobRecord, CronJobSnapshot, text};
 
@@ -84,8 +85,12 @@ impl Target<'_> {
     }
 
     /// This program's command `verb` for the CronJob, with `flags`.
-    pub(super) fn command(&self, verb: &str, flags: &str) -> String {
-        self.client.invocation.own(&format!("{verb} {} {flags}", self.snapshot.cronjob.arguments()))
+    pub(crate) fn command(&self, verb: &str, flags: &str) -> String {
+        self.client.invocation.own(format!("{verb} {} {flags}", self.snapshot.cronjob.arguments()).trim_end())
+    }
+
+    pub(crate) fn range_flags(&self, first: WallTime, last: WallTime) -> String {
+        text::range_flags(first, last, self.snapshot.zone(self.as_of))
     }
 
     /// The command that withdraws the open backfill `id`, and no other.

@@ -31,7 +31,9 @@ pub(crate) async fn trigger(target: &mut Target<'_>, options: &TriggerOptions) -
         bail!("Job {job} is still active, and the concurrency limit allows no further run; --force starts one anyway");
     }
     target.warn_of_freeze();
-    warn_of_outstanding(target);
+    if !is_rerun {
+        warn_of_outstanding(target);
+    }
     if is_direct {
         let job = direct::create(target, parameters).await?;
         target.announce_job(&job);

@@ -14,7 +14,7 @@ use super::target::Target;
 use crate::mask::Mask;
 use crate::model::{Environment, WallTime};
 use crate::plan::{PREFIX, Plan};
-use crate::query::{RunBy, text};
+use crate::query::RunBy;
 
 /// Variables as the flags that set them, with secrets masked.
 fn describe(variables: &Environment) -> String {
@@ -26,7 +26,7 @@ fn describe(variables: &Environment) -> String {
 }
 
 /// Those of `times` that would be repeated with a variable that is not among those `given`.
-fn times_with_reuse(plan: &Plan, times: &[WallTime], given: &Environment) -> Vec<WallTime> {
+pub(super) fn times_with_reuse(plan: &Plan, times: &[WallTime], given: &Environment) -> Vec<WallTime> {
     let backfills = plan.started_backfills();
     let is_reusing = |at: &WallTime| backfills.variables(*at).known.keys().any(|name| !given.contains_key(name));
     times.iter().copied().filter(is_reusing).collect()
@@ -110,8 +110,7 @@ impl Target<'_> {
             _ if has_no_gap => ("those times", last),
             _ => ("such a time, here the first,", first),
         };
-        let [from, to] = [first, to].map(|at| text::timestamp(at, self.snapshot.zone(self.as_of)));
-        let command = self.command("backfill", &format!("--from {from} --to {to}"));
+        let command = self.command("backfill", &self.range_flags(first, to));
         format!("To run {what} with the template's values: {command}")
     }
 }

@@ -7,14 +7,16 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::response::Response;
+use chrono::NaiveDate;
 use futures::future::OptionFuture;
 use http::StatusCode;
 
 use super::app::App;
 use super::coordination::{Coordination, namespace_snapshot};
 use super::days::DayChart;
-use super::filter::Filter;
+use super::filter::{Filter, invalid, parse_time};
 use super::frame::Frame;
+use super::grid::Grid;
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
 use super::job::JobPanel;
 use super::trend::{Durations, Figure, caption, figures, series};
@@ -25,10 +27,26 @@ const NEXT_RUNS: usize = 5;
 const MAX_RUNS: usize = 200;
 const MAX_LISTED_TIMES: usize = 31;
 
-/// The run that the URL selects, by its scheduled time or by the name of its Job.
+/// What the URL selects.
 pub(super) struct RunSelection {
-    pub(super) at: Option<WallTime>,
-    pub(super) job: Option<String>,
+    /// The parameter `at`, or `time`.
+    at: Option<WallTime>,
+    /// Whether it was `time`, which selects the newest run for that time. `at` selects the scheduled one.
+    is_newest_of_time: bool,
+    job: Option<String>,
+    /// The day of the grid whose times are listed.
+    day: Option<NaiveDate>,
+}
+
+impl RunSelection {
+    /// `parameter` returns the value of a parameter of the URL. The error is a message for the user.
+    pub(super) fn parse(parameter: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
+        let time = |name: &str| parameter(name).map(|value| parse_time(name, &value)).transpose();
+        let date = |value: String| value.parse().map_err(|_| invalid("day", &value, "a date such as 2026-03-01"));
+        let (at, newest_of) = (time("at")?, time("time")?);
+        let day = parameter("day").map(date).transpose()?;
+        Ok(Self { at: newest_of.or(at), is_newest_of_time: newest_of.is_some(), job: parameter("job"), day })
+    }
 }
 
 #[derive(Template)]
@@ -41,6 +59,7 @@ struct Detail<'a> {
     /// The statistics at the top of the page.
     figures: [Figure; 4],
     coordination: Coordination,
+    grid: Option<Grid>,
     days: Option<DayChart>,
     durations: Durations<'a>,
     job: Option<JobPanel<'a>>,
@@ -96,7 +115,9 @@ pub(super) async fn page(
     // The link to a scheduled run has only its time, which later backfills share.
     let selects_scheduled_run = selected_job.is_none() || selected_run.is_some_and(|run| run.request.is_none());
     let explanation = match at {
-        Some(at) if selects_scheduled_run => snapshot.explain_scheduled(as_of, at, &evidence),
+        Some(at) if selects_scheduled_run && !selection.is_newest_of_time => {
+            snapshot.explain_scheduled(as_of, at, &evidence)
+        }
         _ => snapshot.explain(as_of, at, &evidence),
     };
     let mut explanation = explanation.with_invocation(invocation);
@@ -130,7 +151,8 @@ pub(super) async fn page(
         path: cronjob_path(group, &explanation.cron_job),
         filter,
         figures,
-        days: past.and_then(|past| DayChart::new(past, None)),
+        grid: Grid::new(&snapshot, as_of, selection.day),
+        days: past.filter(|_| !snapshot.tracks_every_time()).and_then(|past| DayChart::new(past, None)),
         coordination: Coordination::new(&snapshot, &neighbours, as_of),
         durations: Durations::new(&series),
         job: job.zip(job_evidence.as_deref()).map(|(job, evidence)| JobPanel::new(job, evidence, as_of.now)),
@@ -164,7 +186,6 @@ fn facts(snapshot: &CronJobSnapshot, summary: &CronJobSummary, now: WallTime) ->
     if let Some(CurrentPause { origin, .. }) = &summary.pause {
         facts.extend(origin.since.map(|since| ("Paused", text::relative(since, now))));
         facts.extend(origin.by.as_ref().map(|by| ("Paused by", by.to_string())));
-        facts.extend(origin.reason.as_ref().map(|reason| ("Reason for the pause", reason.to_string())));
     }
     facts.extend(snapshot.cronjob.calendar().map(|key| ("Calendar", key.name.to_string())));
     facts.extend([("Controller", controller), ("API", summary.api_version.to_owned())]);

@@ -19,6 +19,7 @@ mod evidence;
 mod feed;
 mod filter;
 mod frame;
+mod grid;
 mod guard;
 mod html;
 mod job;

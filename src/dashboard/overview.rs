@@ -17,6 +17,7 @@ use super::days::DayChart;
 use super::filter::{Column, Filter, HealthFilter, Sort};
 use super::frame::{Banner, Frame};
 use super::html::{RunText, Tone, cronjob_path, grouped, respond, rfc3339};
+use super::search::RecentCause;
 use super::trend::{Strip, caption, series};
 use crate::model::WallTime;
 use crate::query::{
@@ -55,6 +56,7 @@ struct Row {
     snapshot: CronJobSnapshot,
     as_of: AsOf,
     summary: CronJobSummary,
+    recent: RecentCause,
 }
 
 /// A link that filters by one health state, with the number of CronJobs in that state.
@@ -78,7 +80,8 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Respon
     for view in &views {
         all.extend(view.snapshots().map(|snapshot| {
             let (as_of, snapshot) = (view.as_of(&snapshot), snapshot.among(&neighbours));
-            Row { group: view.group(), summary: snapshot.summary(as_of, evidence), snapshot, as_of }
+            let summary = snapshot.summary(as_of, evidence);
+            Row { group: view.group(), summary, snapshot, as_of, recent: RecentCause::default() }
         }));
     }
     if all.is_empty() {
@@ -109,11 +112,12 @@ pub(super) fn page(app: &App, mut filter: Filter, evidence: &Evidence) -> Respon
     // The user selects a minute in the chart and a health state in the counts. Each of the two ignores its own filter,
     // so that it keeps showing the other choices.
     let as_of = AsOf { now: frame.times.now, local };
-    let mut rows: Vec<_> = {
-        let summaries = all.iter().map(|row| (&row.snapshot.cronjob.uid, &row.summary));
-        let causes = app.recent_causes.update(summaries, |problem| app.evidence.awaits_output(problem));
+    let summaries = all.iter().map(|row| (&row.snapshot.cronjob.uid, &row.summary));
+    let causes = app.recent_causes.update(summaries, |problem| app.evidence.awaits_output(problem));
+    all.iter_mut().zip(causes).for_each(|(row, recent)| row.recent = recent);
+    let mut rows = {
         let is_found = filter.matcher();
-        all.iter().zip(causes).filter(|(row, cause)| is_found(&row.summary, cause)).map(|(row, _)| row).collect()
+        Vec::from_iter(all.iter().filter(|row| is_found(&row.summary, &row.recent.text)))
     };
     let has_health = |row: &Row| filter.health.is_none_or(|health| health.matches(&row.summary));
     let charted: Vec<_> = rows.iter().filter(|row| has_health(row)).map(|row| row.snapshot.clone()).collect();

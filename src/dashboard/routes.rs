@@ -13,13 +13,14 @@ use tower::Layer;
 
 use super::app::App;
 use super::detail::RunSelection;
-use super::filter::{Filter, parameters, parse_time};
+use super::filter::{Filter, parameters};
 use super::frame::{CacheStatus, Frame};
 use super::guard::{guard, require_token};
 use super::{detail, feed, logs, overview};
 use crate::model::ObjectKey;
 
-const STYLE: &str = concat!(include_str!("assets/style.css"), include_str!("assets/coordination.css"));
+const STYLE: &str =
+    concat!(include_str!("assets/style.css"), include_str!("assets/coordination.css"), include_str!("assets/grid.css"));
 
 pub(super) fn router(app: Arc<App>) -> Router {
     let pages = Router::new()
@@ -27,6 +28,7 @@ pub(super) fn router(app: Arc<App>) -> Router {
         .route("/cronjobs/{group}/{namespace}/{name}", get(cronjob))
         .route("/cronjobs/{group}/{namespace}/{name}/logs", get(log))
         .route("/assets/style.css", asset("text/css; charset=utf-8", STYLE))
+        .route("/assets/grid.js", asset("text/javascript; charset=utf-8", include_str!("assets/grid.js")))
         .route("/assets/live.js", asset("text/javascript; charset=utf-8", include_str!("assets/live.js")))
         .route("/assets/logs.js", asset("text/javascript; charset=utf-8", include_str!("assets/logs.js")))
         .route("/assets/patch.js", asset("text/javascript; charset=utf-8", include_str!("assets/patch.js")))
@@ -63,21 +65,20 @@ fn parameter(query: Option<&str>, wanted: &str) -> Option<String> {
     parameters(query).find_map(|(name, value)| (name == wanted).then_some(value))
 }
 
-/// Serves the page of one CronJob. The parameters `at` and `job` select a run.
+/// Serves the page of one CronJob. See [`RunSelection`] for its parameters.
 async fn cronjob(
     State(app): State<Arc<App>>,
     Path((group, namespace, name)): Path<(String, String, String)>,
     RawQuery(query): RawQuery,
 ) -> Response {
-    let [at, job] = ["at", "job"].map(|name| parameter(query.as_deref(), name));
-    let at = match at.map(|value| parse_time("at", &value)).transpose() {
-        Ok(at) => at,
+    let selection = match RunSelection::parse(|name| parameter(query.as_deref(), name)) {
+        Ok(selection) => selection,
         Err(error) => return bad_request(&app, &error),
     };
     // The filter serves only the links, so an invalid one does not keep the page from being shown.
     let filter = Filter { root: app.token.root(), ..Filter::parse(query.as_deref()).unwrap_or_default() };
     let key = ObjectKey::new(namespace, name);
-    detail::page(&app, &group, &key, RunSelection { at, job }, filter).await
+    detail::page(&app, &group, &key, selection, filter).await
 }
 
 /// Serves the end of a container's log.

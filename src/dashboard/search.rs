@@ -1,59 +1,72 @@
 //! The overview's search, which looks for words in the text of a row.
 
-use std::sync::Arc;
-
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::model::Uid;
 use crate::query::{CronJobSummary, Problem};
 
-/// The text of each CronJob's cause when the overview was last shown.
+/// The text and the error line of each CronJob's cause when the overview was last shown.
 #[derive(Default)]
-pub(super) struct RecentCauses(Mutex<FxHashMap<Uid, Arc<str>>>);
+pub(super) struct RecentCauses(Mutex<FxHashMap<Uid, (String, Option<String>)>>);
+
+/// What the overview knows of the cause of one CronJob.
+#[derive(Default)]
+pub(super) struct RecentCause {
+    /// Where the search looks.
+    pub(super) text: String,
+    /// The error line of the failure before, until the log of the new one is read.
+    pub(super) earlier_line: Option<String>,
+}
 
 impl RecentCauses {
-    /// Returns the text in which to search for the cause of each of `cronjobs`.
-    ///
-    /// While the log of a new failure `is_unread`, the text includes that of the failure before. Otherwise a CronJob
-    /// would drop out of a search for its error line each time that it fails.
+    /// While the log of a new failure `is_unread`, the result includes the failure before. Otherwise a CronJob would lose
+    /// its error line, and drop out of a search for that, each time that it fails.
     pub(super) fn update<'a>(
         &self,
         cronjobs: impl Iterator<Item = (&'a Uid, &'a CronJobSummary)>,
         is_unread: impl Fn(&Problem) -> bool,
-    ) -> Vec<String> {
+    ) -> Vec<RecentCause> {
         let mut recent = self.0.lock();
         let mut earlier = std::mem::take(&mut *recent);
-        let mut texts = Vec::new();
+        let mut causes = Vec::new();
         for (uid, summary) in cronjobs {
             let parts = [summary.cause.clone(), summary.message.clone(), summary.error_line()];
-            let mut text = Vec::from_iter(parts.into_iter().flatten()).join(" ");
+            let mut cause =
+                RecentCause { text: Vec::from_iter(parts.into_iter().flatten()).join(" "), earlier_line: None };
             if let Some(problem) = &summary.problem {
-                if let Some(before) = earlier.remove(uid).filter(|_| is_unread(problem)) {
-                    text = format!("{text} {before}");
-                    recent.insert(uid.clone(), before);
+                if let Some((text, line)) = earlier.remove(uid).filter(|_| is_unread(problem)) {
+                    cause = RecentCause { text: format!("{} {text}", cause.text), earlier_line: line.clone() };
+                    recent.insert(uid.clone(), (text, line));
                 } else {
-                    recent.insert(uid.clone(), text.as_str().into());
+                    recent.insert(uid.clone(), (cause.text.clone(), summary.error_line()));
                 }
             }
-            texts.push(text);
+            causes.push(cause);
         }
-        texts
+        causes
     }
 }
 
 pub(super) struct Search {
     /// In lower case.
     words: Vec<String>,
+    /// Whether the query has the word `unhealthy`. As part of a row's text, a search for `healthy` would find it.
+    wants_unhealthy: bool,
 }
 
 impl Search {
     pub(super) fn new(query: &str) -> Self {
-        Self { words: query.split_whitespace().map(str::to_lowercase).collect() }
+        let (unhealthy, words): (Vec<_>, _) =
+            query.split_whitespace().map(str::to_lowercase).partition(|word| word == "unhealthy");
+        Self { words, wants_unhealthy: !unhealthy.is_empty() }
     }
 
     /// `cause` is the text from [`RecentCauses::update`].
     pub(super) fn finds(&self, summary: &CronJobSummary, cause: &str) -> bool {
+        if self.wants_unhealthy && !summary.health.is_unhealthy() {
+            return false;
+        }
         if self.words.is_empty() {
             return true;
         }
@@ -67,6 +80,9 @@ impl Search {
         }
         if let Some(word) = summary.problem.as_ref().and_then(|problem| problem.word.as_ref()) {
             rest += &format!(" {word}");
+        }
+        if let Some(reason) = summary.pause_reason() {
+            rest += &format!(" {reason}");
         }
         if summary.outstanding.is_some() {
             rest += " incomplete outstanding";

@@ -15,6 +15,8 @@ use crate::plan::RunId;
 pub(crate) struct Incompleteness {
     /// It is about the last run that has lost a time which is still outstanding.
     pub(crate) reason: HealthReason,
+    /// The problem of that run alone, if it is known.
+    pub(crate) of_run: Option<HealthReason>,
     /// `Failed` or `Missed`, as that run was.
     pub(crate) kind: NotificationKind,
     pub(crate) count: u32,
@@ -35,7 +37,8 @@ impl Facts<'_> {
     pub(super) fn incompleteness(&self, stop: &RunsStopped) -> Option<Incompleteness> {
         let last_loss = self.outstanding.last_loss().filter(|_| self.is_ours)?;
         let times = text::outstanding(self.outstanding, self.zone);
-        let (mut reason, was_missed) = match self.run_with_outstanding_time(last_loss) {
+        let run = self.passed_over.as_ref().or_else(|| self.run_with_outstanding_time(last_loss));
+        let (mut reason, was_missed) = match run {
             Some(run) => {
                 let message = format!("{times}. {}", describe(run));
                 (HealthReason::about(Health::Incomplete, message, run), run.outcome == RunOutcome::Skipped)
@@ -52,7 +55,10 @@ impl Facts<'_> {
         // A suspension acknowledges only the times that were lost before it.
         reason.began = last_loss.time;
         reason.is_acknowledged = stop.acknowledges(&reason);
+        let health = if was_missed { Health::Missed } else { Health::Failing };
         Some(Incompleteness {
+            of_run: run
+                .map(|run| HealthReason { began: last_loss.time, ..HealthReason::about(health, describe(run), run) }),
             reason,
             kind: if was_missed { NotificationKind::Missed } else { NotificationKind::Failed },
             count: self.outstanding.count(),

@@ -101,6 +101,10 @@ impl Run {
     pub(crate) const DELETED_UNFINISHED: &str = "DeletedUnfinished";
     /// The `reason` of a run of which only the outstanding time is known.
     pub(crate) const OUTSTANDING: &str = "Outstanding";
+    /// The `reason` of a run of which only the dismissal of its time is known.
+    pub(crate) const DISMISSED: &str = "Dismissed";
+    /// The `reason` of a time that may never have been scheduled, and has had no backfill that is known.
+    pub(crate) const UNRECORDED: &str = "Unrecorded";
 
     pub(crate) fn new(scheduled_time: WallTime, outcome: RunOutcome, source: RunSource) -> Self {
         Self {

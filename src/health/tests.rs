@@ -115,6 +115,7 @@ impl Case {
             unrecorded: None,
             active: active.collect(),
             held_backfills: Vec::new(),
+            passed_over: None,
             queue_moved: None,
             succeeded: None,
             outstanding: &plan.outstanding(),

@@ -8,6 +8,8 @@ use crate::schedule::Zone;
 pub(crate) const NO_LEASE: &str = "No Lease of cronjob-controller was found. Unless it runs without leader election or \
                                    with a Lease that you cannot see, adopted CronJobs start no runs";
 
+pub(crate) const ONLY_SUCCESS_REMEMBERED: &str = "The run history remembers only that this time has succeeded";
+
 pub(crate) const API_SERVER_DOWN: &str = "The API server was down or unreachable";
 
 /// Formats a duration with its two largest units, as in `3h5m`. The sign is ignored.
@@ -51,6 +53,11 @@ pub(crate) fn time(at: WallTime, zone: Zone) -> String {
 /// Formats a time in RFC 3339 with the offset of `zone`, which `--at`, `--from` and `--to` accept.
 pub(crate) fn timestamp(at: WallTime, zone: Zone) -> String {
     rfc3339(at, zone.offset_s(at))
+}
+
+/// The flags of a command that select the times from `first` to `last`.
+pub(crate) fn range_flags(first: WallTime, last: WallTime, zone: Zone) -> String {
+    format!("--from {} --to {}", timestamp(first, zone), timestamp(last, zone))
 }
 
 /// Names the times in `set`, in a sentence without its full stop.

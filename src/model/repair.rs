@@ -34,6 +34,11 @@ impl Repair {
         self
     }
 
+    /// The names of the CronJobs at which it begins, each with its flag `--api`.
+    pub(crate) fn cronjobs(&self) -> impl Iterator<Item = (&Arc<str>, &'static str)> {
+        self.cronjobs.iter().map(|(name, _, api_flag)| (name, *api_flag))
+    }
+
     pub(crate) fn includes_dependents(&self) -> bool {
         self.with_dependents
     }

@@ -81,8 +81,10 @@ impl FromIterator<WallTime> for TimeSet {
 }
 
 impl TimeSet {
+    pub(crate) const EMPTY: Self = Self(Vec::new());
+
     pub(crate) fn empty() -> &'static Self {
-        static EMPTY: TimeSet = TimeSet(Vec::new());
+        static EMPTY: TimeSet = TimeSet::EMPTY;
         &EMPTY
     }
 
@@ -130,7 +132,22 @@ impl TimeSet {
     }
 
     pub(crate) fn add(&mut self, times: impl IntoIterator<Item = WallTime>) {
-        *self = self.times().chain(times).collect();
+        let added = Vec::from_iter(times);
+        match (self.0.last_mut(), &added[..]) {
+            (_, []) => {}
+            // Each run of a schedule adds its next time, which must not cost as much as there are times.
+            (Some(newest), &[at]) if newest.count > 1 && newest.time(newest.count.into()) == at => {
+                (newest.last, newest.count) = (at, newest.count + 1);
+            }
+            _ => *self = self.times().chain(added).collect(),
+        }
+    }
+
+    /// Removes the times of `other`.
+    pub(crate) fn subtract(&mut self, other: &Self) {
+        if !self.is_empty() && other.times().any(|at| self.contains(at)) {
+            *self = self.times().filter(|at| !other.contains(*at)).collect();
+        }
     }
 
     pub(crate) fn remove(&mut self, range: &RangeInclusive<WallTime>) {
@@ -153,8 +170,11 @@ impl TimeSet {
         let in_excess_series: usize = excess_series.iter().map(|series| series.count as usize).sum();
         let count = in_excess_series.max(self.len().saturating_sub(MAX_LISTED));
         let excess = Vec::from_iter(self.times().take(count));
-        if let Some(&last) = excess.last() {
-            self.remove(&(WallTime::MIN_UTC..=last));
+        let Some(&last) = excess.last() else { return excess };
+        self.0.retain(|series| series.last > last);
+        if let Some(oldest) = self.0.first_mut().filter(|series| series.first <= last) {
+            let dropped = (last - oldest.first).num_seconds() / oldest.step_s() + 1;
+            (oldest.first, oldest.count) = (oldest.time(dropped), oldest.count - dropped as u32);
         }
         excess
     }

@@ -26,7 +26,9 @@ pub(super) fn migrate(history: &mut History, alarm: Option<WireAnnouncement<'_>>
             history.reports.unaddressed.unsent = true;
         }
     }
-    let was_trimmed = history.log.trimmed_through.is_some() || history.log.days != Days::NONE;
+    // The releases that store outstanding times also store the ends, and can count a miss that has had no entry.
+    let has_counted_entries = history.log.days != Days::NONE && history.log.outstanding.is_none();
+    let was_trimmed = history.log.trimmed_through.is_some() || has_counted_entries;
     if was_trimmed && history.log.trimmed_ends == TrimmedEnds::NONE {
         history.log.trimmed_ends = estimate_trimmed_ends(history);
     }

@@ -223,6 +223,21 @@ fn a_history_that_would_be_too_long_to_read_lists_fewer_times() {
 }
 
 #[test]
+fn past_times_are_forgotten_before_an_outstanding_time_is_unlisted() {
+    let mut history = History::default();
+    history.log.outstanding = Some(scattered(50 * 365));
+    let succeeded = Vec::from_iter((1..=200).map(|index| minute(0) - TimeDelta::days(index * index)).rev());
+    history.edit_past(|past| succeeded.iter().for_each(|at| past.on_succeeded(*at)));
+    let padding = History::MAX_BYTES + 1 - encode_history(&history, &"u".into()).len();
+    history.fit(|history| encode_history(history, &"u".into()).len() + padding);
+
+    let stored = decode_history(&encode_history(&history, &"u".into()), &"u".into()).get().clone();
+    assert_eq!(stored.log.outstanding, Some(scattered(50 * 365)));
+    let kept = Vec::from_iter(stored.past().succeeded.times());
+    assert!((1..200).contains(&kept.len()) && succeeded.ends_with(&kept), "{kept:?}");
+}
+
+#[test]
 fn a_message_names_the_oldest_times_and_counts_the_others() {
     assert_eq!(set_of([0]).describe(timestamp), "1 scheduled time is outstanding: 2026-03-01T00:00:00Z");
     let mut many = set_of(0..7);

@@ -3,7 +3,8 @@
 mod cancel;
 mod chain;
 mod failed;
-mod wait;
+pub(super) mod inputs;
+pub(super) mod wait;
 
 use std::collections::BTreeSet;
 
@@ -17,6 +18,8 @@ use super::when::When;
 use crate::actions::{self, BackfillOptions, Target};
 use crate::cli::terminal;
 use crate::client::Selection;
+use crate::model::WallTime;
+use crate::query::CronJobSnapshot;
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -88,7 +91,13 @@ async fn one(
 ) -> anyhow::Result<()> {
     let range = range.of(session, &target.snapshot)?;
     let mut options = BackfillOptions::new(request.parameters(), BTreeSet::new());
+    let ask_about_inputs = |snapshot: &CronJobSnapshot, times: Vec<WallTime>| {
+        let all_times = [(snapshot.cronjob.uid.clone(), times)].into();
+        inputs::ask_about_inputs(session, std::slice::from_ref(snapshot), &all_times, question)
+    };
     let times = if failed {
+        let outstanding = target.snapshot.outstanding(session.as_of);
+        ask_about_inputs(&target.snapshot, outstanding.times_within(range.clone()).collect())?;
         if target.show_variables(&range, &options.parameters.env)? {
             failed::ask_about_variables(session, question)?;
             options.may_reuse_variables.insert(target.snapshot.cronjob.uid.clone());
@@ -96,6 +105,7 @@ async fn one(
         actions::backfill_failed(target, range, &options).await?
     } else {
         let times = actions::check_backfill(target, &range, &options.parameters).await?;
+        ask_about_inputs(&target.snapshot, times.clone())?;
         actions::backfill(target, &times, &options).await?;
         times
     };

@@ -27,11 +27,18 @@ pub(super) struct Batch<'a> {
     total: usize,
     done: Cell<usize>,
     done_lines: DoneLines,
+    /// See [`Target::token`].
+    token: &'a str,
 }
 
 impl<'a> Batch<'a> {
     pub(super) fn new(session: &'a Session, total: usize, done_lines: DoneLines) -> Self {
-        Self { session, total, done: Cell::new(0), done_lines }
+        Self { session, total, done: Cell::new(0), done_lines, token: &session.token }
+    }
+
+    /// Its requests have another id than those of [`Self::new`], so that one CronJob can get a manual run too.
+    pub(super) fn of_backfills(session: &'a Session, total: usize, done_lines: DoneLines) -> Self {
+        Self { token: &session.backfill_token, ..Self::new(session, total, done_lines) }
     }
 
     /// Runs `action` on each of `snapshots`, and returns them as it has left them, each with its result unless it has
@@ -41,9 +48,9 @@ impl<'a> Batch<'a> {
         snapshots: Vec<CronJobSnapshot>,
         action: impl AsyncFn(&mut Target<'_>) -> anyhow::Result<T>,
     ) -> anyhow::Result<Vec<(CronJobSnapshot, Option<T>)>> {
-        let Self { session, total, .. } = *self;
+        let Self { session, total, token, .. } = *self;
         let results = stream::iter(snapshots).map(async |snapshot| {
-            let mut target = session.target(snapshot);
+            let mut target = Target { token, ..session.target(snapshot) };
             let result = action(&mut target).await;
             (target.snapshot, result)
         });

@@ -56,8 +56,17 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     if output::print_data(args.output, &explanation)? {
         return Ok(());
     }
-    let Explanation { cron_job: summary, run, last_problem, is_about_last_problem, active, advice, links, notes } =
-        explanation;
+    let Explanation {
+        cron_job: summary,
+        run,
+        state,
+        last_problem,
+        is_about_last_problem,
+        active,
+        advice,
+        links,
+        notes,
+    } = explanation;
     let time = |at| format!("{} ({})", text::time(at, zone), text::relative(at, now));
     let times = |run: &Run| match run.through {
         Some(last) => {
@@ -68,6 +77,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     let mut fields = Fields::default();
     fields.add("CronJob", [format!("{} ({})", snapshot.cronjob.key, summary.api_version)]);
     fields.add("Schedule", [format!("{} ({})", summary.schedule, summary.time_zone)]);
+    fields.add("Runs after", (!summary.after.is_empty()).then(|| summary.after.join(", ")));
     fields.add_cell("Health", output::health(summary.health));
     fields.add(
         "",
@@ -78,6 +88,7 @@ pub(super) async fn execute(args: ExplainArgs) -> anyhow::Result<()> {
     fields.add("Next run", [summary.next_run.map_or_else(|| "none".to_owned(), time)]);
     fields.add("", [""]);
     fields.add("Run", [run.as_ref().map_or_else(|| "none so far".to_owned(), times)]);
+    state.into_iter().for_each(|state| fields.add_cell("State", output::state(state)));
     run.iter().for_each(|run| fields.add_run(run));
     if let Some(active) = active.filter(|active| active.output().is_some()) {
         fields.add("Active Job", &active.job_name);

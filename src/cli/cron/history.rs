@@ -1,20 +1,33 @@
 //! `history`: prints the recent runs of one CronJob as a table, followed by its outstanding times and a summary of the
-//! past 30 days.
+//! past 30 days. With `--from`, it prints the states of the scheduled times instead.
 
 use clap::Args;
 use serde::Serialize;
 
 use super::output::{self, Column, Format, optional, plain};
-use super::session::CommonArgs;
+use super::outstanding::PastRange;
+use super::session::{CommonArgs, Session};
+use super::when::When;
 use crate::cli::connection::LeaseArg;
 use crate::cli::terminal;
-use crate::query::{DayResults, Evidence, OutstandingTimes, PastDays, Results, Run, text};
+use crate::query::{
+    CronJobSnapshot, DayResults, Evidence, OutstandingTimes, PastDays, Results, Run, StateRange, TimeState, text,
+};
 
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  cronjob-controller history backup -n shop -o wide")]
+#[command(after_help = "\
+Examples:
+  cronjob-controller history backup -n shop -o wide
+  cronjob-controller history report --from 2026-03-01 --to 2026-03-31")]
 pub(in crate::cli) struct HistoryArgs {
     /// Name of the CronJob.
     name: String,
+    /// Show the state of each scheduled time from this one on, instead of the runs: 2026-03-01, monday, 90d.
+    #[arg(long, value_name = "TIME")]
+    from: Option<When>,
+    /// With --from, the end of the range. A day is included whole.
+    #[arg(long, value_name = "TIME", default_value = "now", requires = "from")]
+    to: When,
     /// Output format.
     #[arg(short, long, value_name = "FORMAT")]
     output: Option<Format>,
@@ -37,10 +50,25 @@ struct History<'a> {
     notes: &'a [String],
 }
 
+#[derive(Serialize)]
+struct States<'a> {
+    ranges: &'a [StateRange],
+    notes: &'a [String],
+}
+
 pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
     let session = args.common.connect(None).await?;
     let mut snapshot = session.snapshot(args.name).await?;
     session.check_leader(&args.lease, std::slice::from_mut(&mut snapshot)).await?;
+    if args.from.is_some() {
+        return print_states(
+            &session,
+            &snapshot,
+            PastRange { from: args.from, to: args.to },
+            args.output,
+            !args.no_headers,
+        );
+    }
     let evidence = Evidence::read(&session.client, &snapshot).await;
     let (runs, notes) = (snapshot.runs(session.as_of, &evidence), snapshot.notes(session.as_of, &evidence));
     let summary = snapshot.summary(session.as_of, &evidence);
@@ -77,6 +105,37 @@ pub(super) async fn execute(args: HistoryArgs) -> anyhow::Result<()> {
         terminal::note(format!("{}.", text::outstanding(set, zone)));
     }
     past.iter().for_each(print_days);
+    notes.iter().for_each(terminal::note);
+    Ok(())
+}
+
+fn print_states(
+    session: &Session,
+    snapshot: &CronJobSnapshot,
+    range: PastRange,
+    format: Option<Format>,
+    headers: bool,
+) -> anyhow::Result<()> {
+    let ranges = snapshot.state_ranges(session.as_of, &range.of(session, snapshot)?)?;
+    let notes = snapshot.notes(session.as_of, &Evidence::default());
+    if output::print_data(format, &States { ranges: &ranges, notes: &notes })? {
+        return Ok(());
+    }
+    let zone = session.zone(snapshot);
+    let columns: [Column<'_, StateRange>; _] = [
+        ("FROM", true, &|range| plain(text::time(range.from, zone))),
+        ("TO", true, &|range| plain(text::time(range.to, zone))),
+        ("TIMES", true, &|range| plain(range.count)),
+        ("STATE", true, &|range| output::state(range.state)),
+    ];
+    if ranges.is_empty() {
+        terminal::note(format!("{} has no scheduled time in that range.", snapshot.cronjob));
+    } else {
+        output::print_table(&columns, &ranges, headers)?;
+    }
+    if ranges.iter().any(|range| range.state == TimeState::Unknown) && !snapshot.cronjob.needs_every_time() {
+        terminal::note("Without missed-runs: all, only the last runs and the times of backfills are recorded.");
+    }
     notes.iter().for_each(terminal::note);
     Ok(())
 }

@@ -219,6 +219,9 @@ fn print(session: &Session, rows: &[Row], wide: bool, unhealthy: bool, headers: 
         ("NEXT RUN AT", wide || within, &|row| optional(row.summary.next_run.map(|at| text::time(at, row.zone)))),
         ("RUNS", within, &|row| optional(row.runs_within.map(runs))),
         ("TIMEZONE", wide, &|row| plain(&row.summary.time_zone)),
+        ("AFTER", wide && rows.iter().any(|row| !row.summary.after.is_empty()), &|row| {
+            optional((!row.summary.after.is_empty()).then(|| row.summary.after.join(",")))
+        }),
         ("ACTIVE", wide, &|row| plain(row.summary.active)),
         ("LAST SUCCESS", wide || unhealthy, &|row| relative(row.summary.last_successful_time)),
         ("CONTROLLER", wide, &|row| {

@@ -6,7 +6,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use serde::Serialize;
 
 use crate::cli::terminal::{self, TableCell};
-use crate::query::{Health, Run, RunOutcome, RunSource, text};
+use crate::query::{Health, Run, RunOutcome, RunSource, TimeState, text};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Format {
@@ -86,6 +86,16 @@ pub(super) fn outcome(run: &Run) -> TableCell {
         _ => AnsiColor::Yellow,
     };
     (run.outcome_text(), Some(color))
+}
+
+pub(super) fn state(state: TimeState) -> TableCell {
+    let color = match state {
+        TimeState::Succeeded => AnsiColor::Green,
+        TimeState::Running | TimeState::Waiting => AnsiColor::Cyan,
+        TimeState::Outstanding | TimeState::Failed => AnsiColor::Red,
+        TimeState::Skipped | TimeState::Dismissed | TimeState::Unknown => AnsiColor::Yellow,
+    };
+    (state.to_string(), Some(color))
 }
 
 /// Like [`outcome`], with a `*` if the outcome is inferred rather than recorded; see [`print_legend`].

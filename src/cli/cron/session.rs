@@ -37,7 +37,8 @@ pub(super) struct Session {
     /// The value of `--time-zone`.
     time_zone: Option<Zone>,
     /// What all [`Target`]s of the command share.
-    token: String,
+    pub(super) token: String,
+    pub(super) backfill_token: String,
     has_no_lease: OnceCell<bool>,
     leader: OnceCell<Option<Leader>>,
 }
@@ -48,9 +49,10 @@ impl CommonArgs {
         let (client, scope) = self.connection.connect(write, &report).await?;
         let now = client.server_time(Clock::system().wall()).await?;
         let as_of = AsOf { now, local: self.default_time_zone };
-        let (token, has_no_lease, leader) =
-            (format!("{:010x}", random_seed() & 0xff_ffff_ffff), OnceCell::new(), OnceCell::new());
-        Ok(Session { client, scope, report, as_of, time_zone: self.time_zone, token, has_no_lease, leader })
+        let [token, backfill_token] =
+            [random_seed(), random_seed()].map(|seed| format!("{:010x}", seed & 0xff_ffff_ffff));
+        let (has_no_lease, leader, time_zone) = (OnceCell::new(), OnceCell::new(), self.time_zone);
+        Ok(Session { client, scope, report, as_of, time_zone, token, backfill_token, has_no_lease, leader })
     }
 }
 

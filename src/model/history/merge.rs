@@ -25,6 +25,9 @@ impl History {
             (None, local) => self.log.owed.clone_from(local),
             (Some(_), None) => {}
         }
+        if local.log.past.is_some() && local.log.past != self.log.past {
+            self.edit_past(|past| past.merge(local.past()));
+        }
         self.scheduling.closed_through = self.scheduling.closed_through.max(local.scheduling.closed_through);
         self.log.dropped_success = self.log.dropped_success.max(local.log.dropped_success);
         self.scheduling.adopted = self.scheduling.adopted.max(local.scheduling.adopted);

@@ -1,49 +1,81 @@
-//! The one command that runs the outstanding times of many CronJobs.
+//! The one command that makes up for the lost runs of many CronJobs.
 
 use std::collections::BTreeSet;
 
-use super::outbreak::LARGE_FROM;
+use super::outbreak::{Condition, LARGE_FROM, Member};
+use super::report::{MAX_COMMANDS_BYTES, Selected, command_line, keys, most_that_fit, scope_of};
 use super::{Entry, code_span};
-use crate::model::{Notification, Repair};
+use crate::model::ObjectKey;
 
-/// The limit for a command that names the CronJobs.
-const MAX_NAMING_BYTES: usize = 300;
+const COMMAND: &str = "kubectl cron trigger --failed";
 /// The limit for a list of namespaces.
 const MAX_NAMESPACES_BYTES: usize = 100;
 
-/// The line with that command for `victims`, each of which is a notification about a CronJob and its repair.
-///
-/// If their names do not fit, the command selects by namespace and time. It then lists what it has
-/// found, which can include other CronJobs, and asks first.
-pub(super) fn backfill_step(victims: &[(&Notification, &Repair)]) -> Option<String> {
-    let repair = victims.iter().map(|(_, repair)| Repair::clone(repair)).reduce(Repair::joined)?;
-    let namespaces = BTreeSet::from_iter(victims.iter().map(|(notification, _)| &*notification.cronjob.namespace));
-    let arguments = repair.arguments(namespaces.first()?);
-    if namespaces.len() == 1 && arguments.len() <= MAX_NAMING_BYTES {
-        return Some(step(&arguments));
+/// What the command covers, and when it is advised.
+#[derive(Clone, Copy)]
+pub(super) struct Outage<'a> {
+    pub(super) members: &'a [Member],
+    /// Whether they have one cause, which a manual run can overcome. Otherwise only outstanding times are covered.
+    pub(super) has_one_failure: bool,
+    /// Whether recoveries have begun. Before that, the command is advised only if times are outstanding.
+    pub(super) is_ending: bool,
+}
+
+impl Outage<'_> {
+    /// One command line that names the CronJobs, or as many as fit. `--like` is only for the rest, because it needs the
+    /// logs of Pods that may be gone.
+    pub(super) fn step(self, max_bytes: usize) -> Option<String> {
+        // A user has suspended those that are acknowledged.
+        let has_times = |member: &Member| member.repair.is_some() && member.condition != Condition::Acknowledged;
+        let is_rerun = self.has_one_failure && self.is_ending;
+        if !is_rerun && !self.members.iter().any(has_times) {
+            return None;
+        }
+        let is_covered = |it: &&Member| has_times(it) || self.has_one_failure && it.condition == Condition::Broken;
+        let covered = Vec::from_iter(self.members.iter().filter(is_covered));
+        let oldest = |member: &Member| member.repair.iter().fold(member.since, |since, it| since.min(it.oldest));
+        let first = covered.iter().min_by_key(|member| oldest(member))?;
+        let since = first.problem.local_time(oldest(first));
+
+        let cronjobs = Vec::from_iter(BTreeSet::from_iter(covered.iter().flat_map(|member| named_for(member))));
+        let lead = if is_rerun { "Run" } else { "Once the cause is fixed, run" };
+        let line = |count| command_line(&cronjobs[..count], |names, flags| format!("{COMMAND} {flags} {names}"));
+        let step = |count: usize| {
+            let (line, rest) = (code_span(&line(count), MAX_COMMANDS_BYTES), keys(&cronjobs[count..]));
+            let Some(scope) = scope_of(&rest) else { return format!("{lead} them again: {line}") };
+            let model = rest.iter().find(|key| covered.iter().any(|member| member.problem.cronjob == **key));
+            let like = model.filter(|_| self.has_one_failure).map(|key| format!(" --like {key}")).unwrap_or_default();
+            let for_rest = code_span(&format!("{COMMAND} {scope}{like} --since {since}"), MAX_COMMANDS_BYTES);
+            format!("{lead} {count} of them again: {line}\nFor the rest: {for_rest}")
+        };
+        let mut count = most_that_fit(cronjobs.len(), MAX_COMMANDS_BYTES, line);
+        while count > 1 && step(count).len() > max_bytes {
+            count -= 1;
+        }
+        Some(step(count))
     }
-    Some(step(&format!("{} --from {}", in_namespaces(&namespaces), victims[0].0.local_time(repair.oldest))))
+}
+
+/// `member` itself, and the upstreams whose outstanding times it needs. The command finds their dependents.
+fn named_for(member: &Member) -> impl Iterator<Item = Selected> {
+    let namespace = &member.problem.cronjob.namespace;
+    let roots = member.repair.iter().flat_map(|repair| repair.cronjobs());
+    let roots =
+        roots.map(|(name, api_flag)| Selected { api_flag, key: ObjectKey::new(namespace.clone(), name.clone()) });
+    roots.chain([Selected::of(&member.problem)])
 }
 
 /// The line for a message whose `entries` have many CronJobs with outstanding times, but show no shared cause. Earlier
-/// messages may have had more, so its command selects all times in their namespaces.
-pub(super) fn general_backfill_step(entries: &[Entry]) -> Option<String> {
+/// messages may have had more, so its command selects all in their namespaces. It lists what it has found, and asks first.
+pub(super) fn general_step(entries: &[Entry]) -> Option<String> {
     let singles = entries.iter().filter(|entry| entry.report.is_none()).flat_map(|entry| &entry.notifications);
     let victims = Vec::from_iter(singles.filter(|it| it.repair.is_some() && !it.is_deletion));
-    let namespaces = victims.iter().map(|notification| &*notification.cronjob.namespace).collect();
-    (victims.len() >= LARGE_FROM).then(|| step(&in_namespaces(&namespaces)))
-}
-
-/// The arguments that select the outstanding times in `namespaces`, or in all if those are too many to list.
-fn in_namespaces(namespaces: &BTreeSet<&str>) -> String {
-    let list = Vec::from_iter(namespaces.iter().copied()).join(",");
-    if list.len() > MAX_NAMESPACES_BYTES {
-        return "backfill --failed --all-namespaces".to_owned();
+    if victims.len() < LARGE_FROM {
+        return None;
     }
-    format!("backfill --failed --all -n {list}")
-}
-
-fn step(arguments: &str) -> String {
-    let command = code_span(&format!("kubectl cron {arguments}"), 2 * MAX_NAMING_BYTES);
-    format!("Once the cause is fixed, run the outstanding times: {command}")
+    let namespaces = BTreeSet::from_iter(victims.iter().map(|notification| &*notification.cronjob.namespace));
+    let list = Vec::from_iter(namespaces).join(",");
+    let scope = if list.len() > MAX_NAMESPACES_BYTES { "--all-namespaces".to_owned() } else { format!("-n {list}") };
+    let command = code_span(&format!("{COMMAND} {scope}"), MAX_COMMANDS_BYTES);
+    Some(format!("Once the cause is fixed, run them again: {command}"))
 }

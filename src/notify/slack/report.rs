@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::outbreak::{Condition, Member, MemberTurn, Outbreak, id_of};
-use super::repair::backfill_step;
+use super::repair::Outage;
 use super::{MAX_DETAIL_BYTES, MAX_SHARED_OUTPUT_BYTES, code_block, code_span, with_links};
 use crate::model::{CauseKey, Notification, NotificationKind, ObjectKey};
 use crate::notify::text::{self, MessageContext};
@@ -22,7 +22,7 @@ const MAX_CAUSES_BYTES: usize = 640;
 const MAX_SIBLING_BYTES: usize = MAX_DETAIL_BYTES / 2 - 2;
 const MAX_SIBLING_OUTPUT_BYTES: usize = 160;
 /// The limit for commands that name each CronJob.
-const MAX_COMMANDS_BYTES: usize = 600;
+pub(super) const MAX_COMMANDS_BYTES: usize = 600;
 
 /// The state of one or more causes at an update of their outbreak.
 pub(super) struct Report {
@@ -113,10 +113,6 @@ impl Report {
             parts.extend(evidence(&example.problem, context, output_bytes).map(Part::Needed));
             parts.extend(named("Latest", &new_problems));
         }
-        // A backfill would run a CronJob that a user has suspended since.
-        let unsuspended = self.members.iter().filter(|member| member.condition != Condition::Acknowledged);
-        let victims = Vec::from_iter(unsuspended.filter_map(|it| Some((&*it.problem, it.repair.as_ref()?))));
-        parts.extend(backfill_step(&victims).map(Part::Needed));
         let incomplete = selected(&self.members, |it| it.condition == Condition::Incomplete && it.repair.is_none());
         if has_ending && !incomplete.is_empty() {
             parts.push(Part::Needed(outstanding_step(&incomplete)));
@@ -130,7 +126,14 @@ impl Report {
         if !new_problems.is_empty() {
             parts.push(Part::Optional(format!("Namespaces: {}", namespaces(&cronjobs(&affected, |_| true)))));
         }
-        parts.extend(self.next_step(&example.problem, has_ending, bytes_left).map(Part::Needed));
+        let next_step = self.next_step(&example.problem, has_ending);
+        let bytes_left = bytes_left.saturating_sub(next_step.as_ref().map_or(0, |step| step.len() + 1));
+        let outage = Outage {
+            members: &self.members,
+            has_one_failure: self.has_one_failure(&example.problem),
+            is_ending: has_ending,
+        };
+        parts.extend(outage.step(bytes_left).into_iter().chain(next_step).map(Part::Needed));
         let text = joined(parts, max_bytes);
         if self.has_several_causes { text } else { with_links(text, &example.problem, context, max_bytes) }
     }
@@ -191,9 +194,14 @@ impl Report {
         parts.join(", ")
     }
 
-    /// The repair of a lapse, the command that runs the remaining CronJobs again once recoveries have begun, or else
-    /// the one that lists them.
-    fn next_step(&self, example: &Notification, has_ending: bool, max_bytes: usize) -> Option<String> {
+    /// Whether a manual run would overcome the problem of each member once that of one is fixed.
+    fn has_one_failure(&self, example: &Notification) -> bool {
+        let has_lapses = example.lapse.is_some() && self.members.iter().any(|member| member.has_lapse);
+        !self.has_several_causes && example.kind != NotificationKind::Stuck && !has_lapses
+    }
+
+    /// The repair of a lapse, or else the command that lists the remaining CronJobs, unless those are to run again.
+    fn next_step(&self, example: &Notification, has_ending: bool) -> Option<String> {
         let lapsed = selected(&self.members, |member| member.has_lapse);
         if let Some(lapse) = &example.lapse
             && !lapsed.is_empty()
@@ -204,13 +212,8 @@ impl Report {
         let remaining =
             if has_ending { self.in_condition(Condition::Broken) } else { cronjobs(&self.affected(), |_| true) };
         let scope = scope_of(&remaining)?;
-        // The recovery from one cause says nothing about another.
-        if !has_ending || self.has_several_causes || example.kind == NotificationKind::Stuck {
-            return Some(format!("Next: {}", code_span(&format!("kubectl cron list {scope} --unhealthy"), 200)));
-        }
-        // A manual run does the work of no outstanding time.
-        let broken = selected(&self.members, |member| member.condition == Condition::Broken && member.repair.is_none());
-        (!broken.is_empty()).then(|| rerun_step(&broken, &since(&self.members), max_bytes))
+        let is_rerun = has_ending && self.has_one_failure(example);
+        (!is_rerun).then(|| format!("Next: {}", code_span(&format!("kubectl cron list {scope} --unhealthy"), 200)))
     }
 }
 
@@ -273,8 +276,8 @@ fn participle(kind: NotificationKind) -> &'static str {
 /// What a command needs to select a CronJob. The order puts those together that one command can name.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Selected {
-    api_flag: &'static str,
-    key: ObjectKey,
+    pub(super) api_flag: &'static str,
+    pub(super) key: ObjectKey,
 }
 
 impl Selected {
@@ -291,7 +294,7 @@ fn selected(members: &[Member], is_wanted: impl Fn(&Member) -> bool) -> Vec<Sele
     cronjobs
 }
 
-fn keys(cronjobs: &[Selected]) -> Vec<ObjectKey> {
+pub(super) fn keys(cronjobs: &[Selected]) -> Vec<ObjectKey> {
     cronjobs.iter().map(|cronjob| cronjob.key.clone()).collect()
 }
 
@@ -318,24 +321,6 @@ fn repair_step(repair: &str, lapsed: &[Selected]) -> String {
     format!(
         "Next, for {fitting} of them: {line}\n`kubectl cron doctor --all-namespaces` gives the commands for the others."
     )
-}
-
-/// One command line that runs `broken` again, or as many as fit. `--like` is only for the rest, because it needs the
-/// logs of Pods that may be gone.
-fn rerun_step(broken: &[Selected], since: &str, max_bytes: usize) -> String {
-    let line =
-        |count| command_line(&broken[..count], |names, flags| format!("kubectl cron trigger --failed {flags} {names}"));
-    let step = |count: usize| {
-        let (line, rest) = (code_span(&line(count), MAX_COMMANDS_BYTES), keys(&broken[count..]));
-        let Some(scope) = scope_of(&rest) else { return format!("Run them again: {line}") };
-        let like = format!("kubectl cron trigger --failed {scope} --like {} --since {since}", rest[0]);
-        format!("Run {count} of them again: {line}\nFor the rest: {}", code_span(&like, MAX_COMMANDS_BYTES))
-    };
-    let mut count = most_that_fit(broken.len(), MAX_COMMANDS_BYTES, line);
-    while count > 1 && step(count).len() > max_bytes {
-        count -= 1;
-    }
-    step(count)
 }
 
 /// Names the CronJobs whose outstanding times need a check, or have a run already. `explain` says which.

@@ -270,7 +270,11 @@ impl Advisor<'_> {
                      is dismissed."
                 )),
             ],
-            None if run.cause.is_some() || run.reason.as_deref() == Some(Run::OUTSTANDING) => Vec::new(),
+            None if run.cause.is_some()
+                || matches!(run.reason.as_deref(), Some(Run::OUTSTANDING | Run::DISMISSED | Run::UNRECORDED)) =>
+            {
+                Vec::new()
+            }
             None if self.analysis.is_queued(run) => vec![self.for_queue()],
             None if run.outcome == RunOutcome::Unknown
                 && Some(run.scheduled_time) <= self.analysis.history().log.trimmed_through =>

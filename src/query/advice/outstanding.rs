@@ -3,7 +3,7 @@
 use super::{Advisor, advise, suggest};
 use crate::model::WallTime;
 use crate::plan::Prospect;
-use crate::query::runs::repair::ChainRepair;
+use crate::query::runs::repair::{ChainRepair, Doubt};
 use crate::query::{Advice, Analysis, Run, text};
 
 impl Advisor<'_> {
@@ -34,12 +34,16 @@ impl Advisor<'_> {
         let Some(set) = set else { return advice };
         let summary = text::outstanding(set, self.analysis.zone);
         if self.analysis.oldest_to_repeat().is_none() {
-            let next = if set.listed().is_empty() {
-                "Backfill those that you need with --from and --to. Then clear them all with the command dismiss."
-            } else {
-                "Start no other run for them. Each of the listed times has one that is active or has yet to start."
-            };
-            advice.push(advise(format!("{summary}. {next}")));
+            advice.push(match set.remainder().filter(|_| set.listed().is_empty()) {
+                Some(rest) => suggest(
+                    format!("{summary}. Backfill those that you need with --from and --to. Then clear them all"),
+                    self.analysis.dismissal(rest.first, rest.last),
+                ),
+                None => advise(format!(
+                    "{summary}. Start no other run for them. Each of the listed times has one that is active or has yet \
+                     to start."
+                )),
+            });
         } else if let Some(first) = advice.first_mut() {
             first.text = format!("{summary}. {}", first.text);
         }
@@ -71,14 +75,14 @@ impl Advisor<'_> {
                 format!("{lack}To run {times} once the cause is fixed"),
                 command.arguments(&key.namespace),
             ));
-            advice.push(advise("The command dismiss gives up a time that needs no run."));
+            let text = "To give up times instead, narrow the range to those that need no run";
+            advice.extend(repair.dismissal.clone().map(|dismissal| suggest(text, dismissal)));
         }
-        for (name, doubt) in &repair.doubts {
-            let place = if *name == key.name { String::new() } else { format!("The upstream {name} needs a check. ") };
-            advice.push(advise(format!(
-                "{place}{doubt}. Check that before you repeat anything, and give up such a time with the command \
-                 dismiss, --from and --to."
-            )));
+        for Doubt { cronjob, sentence, dismissal } in &repair.doubts {
+            let place =
+                if *cronjob == key.name { String::new() } else { format!("The upstream {cronjob} needs a check. ") };
+            let text = format!("{place}{sentence}. Check that before you repeat anything. If the work is done");
+            advice.push(suggest(text, dismissal.clone()));
         }
         advice
     }
@@ -103,6 +107,7 @@ impl Advisor<'_> {
     /// How this CronJob, which has `missed-runs: all`, gets a success for the time `at`, for which another one waits.
     pub(super) fn for_awaited_time(&self, at: WallTime, needs_resume: bool) -> Advice {
         let name = &self.analysis.cronjob.key.name;
+        let remainder = self.analysis.outstanding.remainder().filter(|rest| rest.overlaps(&(at..=at)));
         match self.analysis.plan.prospects(self.analysis.history()).of(at) {
             Some(Prospect::Scheduled) if needs_resume => {
                 suggest(format!("To let {name} catch up, which releases this run"), self.analysis.command("resume"))
@@ -111,9 +116,10 @@ impl Advisor<'_> {
                 let time = text::time(at, self.analysis.zone);
                 advise(format!("Start no other run. A success of {name} for {time} releases this one."))
             }
-            None if self.analysis.outstanding.may_contain(at) => {
-                advise(format!("Backfill that time of {name}, and then dismiss its times that are not listed."))
-            }
+            None if let Some(rest) = remainder => suggest(
+                format!("Backfill that time of {name}, and then clear its times that are not listed"),
+                self.analysis.dismissal(rest.first, rest.last),
+            ),
             None => {
                 advise(format!("Once that is fixed, the next successful scheduled run of {name} releases this one."))
             }

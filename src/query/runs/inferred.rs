@@ -78,6 +78,8 @@ impl Analysis<'_> {
             runs.extend(self.between(pending_runs, pending_runs.since(None), newest.scheduled_time));
             runs.push(newest);
         }
+        // A remembered run is the last thing that has happened to its time, so it comes before the others of that time.
+        runs.splice(..0, self.remembered_beside(&runs));
         runs.sort_by_key(|run| Reverse(run.scheduled_time));
         runs.into_iter().map(|run| self.with_outstanding(self.with_root_cause(run))).collect()
     }
@@ -135,6 +137,12 @@ impl Analysis<'_> {
     /// Infers the run of the scheduled time `at`, of which there is no record.
     pub(crate) fn infer(&self, pending_runs: &PendingRuns, at: WallTime) -> Run {
         let has_later_job = self.scheduled().any(|run| run.job_name.is_some() && run.scheduled_time > at);
+        if (has_later_job || self.has_left_history(at))
+            && at <= pending_runs.since(None)
+            && let Some(remembered) = self.remembered_run(at)
+        {
+            return remembered;
+        }
         let (outcome, no_start) = if pending_runs.start_time(at) > self.now {
             (RunOutcome::Upcoming, self.configured(pending_runs, at))
         } else if has_later_job || self.has_left_history(at) {

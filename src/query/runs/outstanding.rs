@@ -9,7 +9,7 @@ use serde::{Serialize, Serializer};
 use super::analysis::Analysis;
 use crate::model::{MAX_LISTED, Outstanding, StoredHistory, WallTime};
 use crate::plan::{RequestKind, RunRequest, Upstream};
-use crate::query::{AsOf, CronJobSnapshot, Evidence, Run, RunBy, RunOutcome, RunSource, text};
+use crate::query::{AsOf, CronJobSnapshot, Evidence, Run, RunBy, RunOutcome, text};
 
 /// The outstanding times of a CronJob, as `-o json` prints them.
 #[derive(Clone, Debug)]
@@ -48,6 +48,11 @@ impl CronJobSnapshot {
         analysis.time_that_may_be_done(range).map(|at| analysis.describe_doubt(at))
     }
 
+    /// All times in `range` of which [`Self::warning_of_done_work`] would warn.
+    pub(crate) fn times_that_may_be_done(&self, as_of: AsOf, range: RangeInclusive<WallTime>) -> BTreeSet<WallTime> {
+        Analysis::new(self, as_of, &Evidence::default()).times_that_may_be_done(range)
+    }
+
     /// Those of `times` whose scheduled run is known to have failed, or to have been missed although its time is wanted.
     pub(crate) fn times_with_failed_scheduled_run(&self, as_of: AsOf, times: &[WallTime]) -> Vec<WallTime> {
         let evidence = Evidence::default();
@@ -71,19 +76,6 @@ impl Analysis<'_> {
     /// The outstanding times, if there are any. They are not reported while another controller is in charge.
     pub(crate) fn reported_outstanding(&self) -> Option<&Outstanding> {
         (self.is_ours() && !self.outstanding.is_empty()).then_some(&self.outstanding)
-    }
-
-    /// The run of the newest outstanding time from `from` to `to`. Use it if that time has no recorded run.
-    pub(in crate::query) fn unrecorded_loss(&self, from: WallTime, to: WallTime) -> Option<Run> {
-        let at = self.reported_outstanding()?.times_within(from..=to).last()?;
-        Some(Run {
-            reason: Some(Run::OUTSTANDING.to_owned()),
-            message: Some(
-                "Its run failed, was missed or lacked an input; the run history does not store which".to_owned(),
-            ),
-            outstanding: Some(1),
-            ..Run::new(at, RunOutcome::Unknown, RunSource::History)
-        })
     }
 
     /// Whether only a success for the scheduled time of `run` does its work.
@@ -135,6 +127,10 @@ impl Analysis<'_> {
 
     /// The oldest time in `range` that `backfill --failed` would run again, although a failed run may have done its work.
     pub(in crate::query) fn time_that_may_be_done(&self, range: RangeInclusive<WallTime>) -> Option<WallTime> {
+        self.times_that_may_be_done(range).pop_first()
+    }
+
+    fn times_that_may_be_done(&self, range: RangeInclusive<WallTime>) -> BTreeSet<WallTime> {
         let prospects = self.plan.prospects(self.history());
         let doubtful_runs = self.recorded.iter().filter(|run| run.may_have_done_work() && !self.is_manual(run));
         let mut times = Vec::from_iter(doubtful_runs.map(|run| run.scheduled_time));
@@ -144,7 +140,7 @@ impl Analysis<'_> {
         }
         let would_run_again =
             |at: &WallTime| range.contains(at) && self.outstanding.contains(*at) && prospects.of(*at).is_none();
-        times.into_iter().filter(would_run_again).min()
+        times.into_iter().filter(would_run_again).collect()
     }
 
     fn times_with_unknown_result(&self) -> impl Iterator<Item = WallTime> {

@@ -8,7 +8,7 @@ use super::analysis::Analysis;
 use super::recorded;
 use crate::health::HealthReason;
 use crate::model::{
-    CauseKey, JobObject, JobSpan, KeepOutput, LapseReport, NotificationKind, RunNames, Symptoms, best_line,
+    CauseKey, JobObject, JobSpan, KeepOutput, LapseReport, NotificationKind, RunNames, Symptoms, WallTime, best_line,
 };
 use crate::query::CronJobRecord;
 
@@ -18,6 +18,8 @@ pub(in crate::query) const ERROR_LINE_BYTES: usize = 160;
 pub(crate) struct Problem {
     pub(in crate::query) cronjob: Arc<CronJobRecord>,
     kind: NotificationKind,
+    /// The time of the run that it is about.
+    pub(in crate::query) at: WallTime,
     /// The name of the cause, such as `OOMKilled` or `Forbid`.
     pub(crate) word: Option<String>,
     pub(crate) message: String,
@@ -38,6 +40,7 @@ impl Analysis<'_> {
         Problem {
             cronjob,
             kind: reason.health.kind(),
+            at: reason.run.at,
             word: reason.cause.clone(),
             message: reason.message.clone(),
             lapse: reason.lapse.clone(),

@@ -402,7 +402,7 @@ fn last_scheduled(snapshot: &CronJobSnapshot) -> Option<Run> {
     let mut jobs = snapshot.jobs.iter().flatten();
     let is_success_of_other_job = jobs.any(|job| job.succeeded && job.completion_time == status.last_successful_time);
     let (outcome, message) = if snapshot.cronjob.history.get().log.dropped_success == Some(at) {
-        (RunOutcome::Succeeded, "The run history remembers only that this time has succeeded")
+        (RunOutcome::Succeeded, text::ONLY_SUCCESS_REMEMBERED)
     } else if status.last_successful_time >= Some(at) && !is_success_of_other_job {
         (RunOutcome::Succeeded, "The status shows a success after this time, though a manual run could be its source")
     } else {

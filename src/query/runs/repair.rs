@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::analysis::Analysis;
 use super::waiting::LONGEST_CHAIN;
 use crate::model::{ALL_TIME, Repair, Uid, WallTime};
-use crate::query::{AsOf, CronJobSnapshot, Evidence, Neighbours};
+use crate::query::{AsOf, CronJobSnapshot, Evidence, Neighbours, text};
 
 /// What a CronJob and the chain above it need.
 #[derive(Default)]
@@ -15,12 +15,22 @@ pub(in crate::query) struct ChainRepair {
     pub(in crate::query) command: Option<Repair>,
     /// The upstreams with outstanding times that the command runs, the furthest first.
     pub(in crate::query) upstreams: Vec<Arc<str>>,
-    /// The CronJobs that it leaves out, each with a sentence about a run that may have done its work.
-    pub(in crate::query) doubts: Vec<(Arc<str>, String)>,
+    /// The arguments that dismiss the times instead: the CronJob's own, or else those of the nearest upstream with any.
+    pub(in crate::query) dismissal: Option<String>,
+    /// The CronJobs that it leaves out.
+    pub(in crate::query) doubts: Vec<Doubt>,
     /// The arguments of the upstreams with outstanding times that another controller runs.
     pub(in crate::query) released: Vec<String>,
     /// For each visited CronJob, whether its dependents are repaired together with it.
     visited: BTreeMap<Uid, bool>,
+}
+
+/// A run that may have done its work.
+pub(in crate::query) struct Doubt {
+    pub(in crate::query) cronjob: Arc<str>,
+    pub(in crate::query) sentence: String,
+    /// The arguments that dismiss its time.
+    pub(in crate::query) dismissal: String,
 }
 
 impl ChainRepair {
@@ -36,8 +46,10 @@ impl ChainRepair {
         }
         let oldest = analysis.oldest_to_repeat();
         if let Some(at) = analysis.time_that_may_be_done(ALL_TIME).filter(|_| oldest.is_some()) {
-            self.doubts.push((cronjob.key.name.clone(), analysis.describe_doubt(at)));
+            let (sentence, dismissal) = (analysis.describe_doubt(at), analysis.dismissal(at, at));
+            self.doubts.push(Doubt { cronjob: cronjob.key.name.clone(), sentence, dismissal });
         } else if let Some(oldest) = oldest {
+            self.dismissal = Some(analysis.dismissal(oldest, analysis.outstanding.listed().newest().unwrap_or(oldest)));
             // `--with-dependents` leaves out a paused CronJob. It is named if the advice is for its own user.
             let is_own_pause = !is_upstream && analysis.snapshot.current_pause(analysis.as_of()).is_some();
             if !follows_repair || is_own_pause {
@@ -86,6 +98,11 @@ impl Analysis<'_> {
     pub(in crate::query) fn oldest_to_repeat(&self) -> Option<WallTime> {
         let prospects = self.plan.prospects(self.history());
         self.reported_outstanding()?.times().find(|at| prospects.of(*at).is_none())
+    }
+
+    /// The arguments of the command that dismisses the times from `first` to `last`.
+    pub(in crate::query) fn dismissal(&self, first: WallTime, last: WallTime) -> String {
+        format!("{} {}", self.command("dismiss"), text::range_flags(first, last, self.zone))
     }
 
     pub(in crate::query) fn chain_repair(&self) -> ChainRepair {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::analysis::Analysis;
 use super::waiting::waits_for_slot;
 use crate::health::{Assessment, Facts, HealthReason, assess};
-use crate::model::{ALL_TIME, Reason, WallTime};
+use crate::model::{Reason, WallTime};
 use crate::query::{AsOf, CronJobSnapshot, Evidence, Health, Problem, Run, RunOutcome};
 
 /// A failed or missed run that no later success has repaired.
@@ -28,7 +28,7 @@ impl Unrepaired {
     }
 }
 
-/// Why a CronJob should not run again now.
+/// Why a CronJob should get no manual run now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Hindrance {
     /// No scheduled run needs repeating. The manual one may have had other parameters, as a trial does.
@@ -84,9 +84,19 @@ impl CronJobSnapshot {
             return Some(unrepaired(&reason, analysis.hindrance(&scheduled, &reason)));
         }
         if let Some(incomplete) = &all.incomplete {
-            return Some(unrepaired(&incomplete.reason, Some(analysis.hindrance_of_outstanding())));
+            return Some(unrepaired(
+                incomplete.of_run.as_ref().unwrap_or(&incomplete.reason),
+                Some(Hindrance::Outstanding),
+            ));
         }
         Some(unrepaired(manual?, Some(Hindrance::OnlyManual)))
+    }
+
+    /// What speaks against running its outstanding times now.
+    pub(crate) fn hindrance_of_times(&self, as_of: AsOf) -> Option<Hindrance> {
+        let evidence = Evidence::default();
+        let analysis = Analysis::new(self, as_of, &evidence);
+        analysis.hold(&analysis.assess())
     }
 
     /// What `--like` compares with: the unrepaired problem, or else the last one, since a user may try one CronJob first.
@@ -112,24 +122,21 @@ impl Analysis<'_> {
 
     /// What speaks against repeating the run of `reason`.
     fn hindrance(&self, assessment: &Assessment, reason: &HealthReason) -> Option<Hindrance> {
-        let stop = assessment.stop.as_ref().map(|stop| stop.health);
+        if self.needs_every_time() {
+            let has_times = self.reported_outstanding().is_some();
+            return Some(if has_times { Hindrance::Outstanding } else { Hindrance::NeedsEveryTime });
+        }
+        // A backfill of that very time has failed too, and its repetition does the work of the manual run.
+        if self.reported_outstanding().is_some_and(|set| set.contains(reason.run.at)) {
+            return Some(Hindrance::Outstanding);
+        }
         // A request starts even during a pause, so it comes before the reasons that advise a run later.
         if let Some(request) = self.cronjob.open_manual_requests().next() {
             Some(Hindrance::Requested(request.id.clone()))
         } else if reason.culprit.as_deref().is_some_and(Run::may_have_done_work) {
             Some(Hindrance::MayBeDone)
-        } else if self.needs_every_time() && self.reported_outstanding().is_some() {
-            Some(self.hindrance_of_outstanding())
-        } else if self.needs_every_time() {
-            Some(Hindrance::NeedsEveryTime)
-        } else if stop == Some(Health::Suspended) {
-            Some(Hindrance::Suspended)
-        } else if stop.is_some() || self.cronjob.is_paused_after_failures() {
-            Some(Hindrance::Paused)
-        } else if self.snapshot.current_freeze(self.as_of()).is_some() {
-            Some(Hindrance::Frozen)
-        } else if self.pending_runs.as_ref().is_ok_and(|runs| runs.exclusion(self.now) == Some(Reason::Excluded)) {
-            Some(Hindrance::Excluded)
+        } else if let Some(hold) = self.hold(assessment) {
+            Some(hold)
         } else if self.running().next().is_some() {
             Some(Hindrance::Running)
         } else if self.newest_unrecorded().as_ref().is_some_and(waits_for_slot) {
@@ -143,8 +150,20 @@ impl Analysis<'_> {
         }
     }
 
-    fn hindrance_of_outstanding(&self) -> Hindrance {
-        if self.time_that_may_be_done(ALL_TIME).is_some() { Hindrance::MayBeDone } else { Hindrance::Outstanding }
+    /// Why a user wants no run of any kind now.
+    fn hold(&self, assessment: &Assessment) -> Option<Hindrance> {
+        let stop = assessment.stop.as_ref().map(|stop| stop.health);
+        if stop == Some(Health::Suspended) {
+            Some(Hindrance::Suspended)
+        } else if stop.is_some() || self.cronjob.is_paused_after_failures() {
+            Some(Hindrance::Paused)
+        } else if self.snapshot.current_freeze(self.as_of()).is_some() {
+            Some(Hindrance::Frozen)
+        } else if self.pending_runs.as_ref().is_ok_and(|runs| runs.exclusion(self.now) == Some(Reason::Excluded)) {
+            Some(Hindrance::Excluded)
+        } else {
+            None
+        }
     }
 
     /// An upstream that is not known to have succeeded for the scheduled run `at`.

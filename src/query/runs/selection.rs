@@ -27,6 +27,16 @@ impl Analysis<'_> {
         self.recorded.iter().find(|other| other.outcome == RunOutcome::Running && other.job_name.as_ref() == Some(name))
     }
 
+    /// The newest scheduled one of `runs`, or else the newest. A remembered run may have been part of a backfill, so it
+    /// gives way to any backfill of a later time.
+    pub(in crate::query) fn newest_to_explain<'r>(&self, runs: &'r [Run]) -> Option<&'r Run> {
+        match runs.iter().find(|run| run.request.is_none()) {
+            Some(run) if self.is_remembered(run) => runs.iter().find(|run| !self.is_manual(run)),
+            Some(run) => Some(run),
+            None => runs.first(),
+        }
+    }
+
     /// The run to explain for the period from `from` to `to`, if the period has any.
     pub(in crate::query) fn within(&self, runs: &[Run], from: WallTime, to: WallTime) -> Option<Run> {
         // An exact match comes first, then scheduled runs, then problems. Among equals, the first is the newest.
@@ -38,8 +48,8 @@ impl Analysis<'_> {
             return Some(listed);
         }
         // A backfill can ask for a time from before the CronJob's creation, or for one of an earlier schedule.
-        if let Some(lost) = self.unrecorded_loss(from, to) {
-            return Some(lost);
+        if let Some(remembered) = self.remembered_within(from, to) {
+            return Some(remembered);
         }
         let pending_runs = self.pending_runs.as_ref().ok()?;
         Some(self.infer(pending_runs, self.scheduled_in(from, to)?))

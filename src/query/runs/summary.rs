@@ -31,7 +31,7 @@ impl Analysis<'_> {
         let cronjob = &self.cronjob;
         let unrecorded = self.newest_unrecorded();
         let assessment = assess(&self.facts(unrecorded.as_ref()));
-        let last_run = self.last_run(unrecorded.as_ref(), &assessment).cloned();
+        let last_run = self.last_run(unrecorded.as_ref(), &assessment);
         // If the schedule or the time zone is invalid, show the zone as the user wrote it.
         let time_zone = match cronjob.spec.time_zone.as_deref() {
             Some(written) if self.pending_runs.is_err() => written,
@@ -50,6 +50,7 @@ impl Analysis<'_> {
             time_zone: time_zone.to_owned(),
             controller: self.snapshot.cronjob.controller,
             observed: self.snapshot.is_observed(),
+            after: self.snapshot.after().to_vec(),
             health: assessment.health(),
             cause: assessment.shown.as_ref().and_then(|reason| reason.cause.clone()),
             failed_attempt: self.running().find_map(|run| self.failed_attempt(run)),
@@ -69,12 +70,13 @@ impl Analysis<'_> {
     }
 
     /// The run with the newest time. If that is a success, a run that has started late and failed after it comes last.
-    fn last_run<'r>(&'r self, unrecorded: Option<&'r Run>, assessment: &'r Assessment) -> Option<&'r Run> {
+    fn last_run(&self, unrecorded: Option<&Run>, assessment: &Assessment) -> Option<Run> {
         // Runs that a user had skipped do not count, so that a pause does not hide the last result.
         let runs = unrecorded.into_iter().chain(&self.recorded).filter(|run| !run.is_skipped_by_user());
         let newest = runs.rev().max_by_key(|run| run.last_time())?;
+        let newest = self.remembered_success_after(newest).unwrap_or_else(|| newest.clone());
         match assessment.reasons().find(|reason| reason.is_after_success) {
-            Some(late_failure) if newest.outcome == RunOutcome::Succeeded => late_failure.culprit.as_deref(),
+            Some(late_failure) if newest.outcome == RunOutcome::Succeeded => late_failure.culprit.as_deref().cloned(),
             _ => Some(newest),
         }
     }
@@ -118,6 +120,7 @@ impl Analysis<'_> {
             unrecorded,
             active: active.collect(),
             held_backfills: self.held_backfills(),
+            passed_over: self.passed_over_by_backfill(),
             queue_moved: unrecorded.and_then(|run| self.queue_moved(run)),
             succeeded: self.history().succeeded_with(jobs()),
             outstanding: &self.outstanding,

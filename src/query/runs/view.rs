@@ -9,7 +9,7 @@ use crate::client::RunBy;
 use crate::diagnosis::Retry;
 use crate::health::{Run, display_as_serialized};
 use crate::model::{Health, WallTime};
-use crate::query::{CurrentPause, Link, OutstandingTimes, PastDays, Problem};
+use crate::query::{CurrentPause, Link, OutstandingTimes, PastDays, Problem, TimeState};
 
 /// One CronJob with its health, as a row of a list shows it.
 #[derive(Clone, Debug, Serialize)]
@@ -23,6 +23,9 @@ pub(crate) struct CronJobSummary {
     pub(crate) controller: RunBy,
     /// Whether another controller runs it, and this one has recorded its runs.
     pub(crate) observed: bool,
+    /// The names of its upstreams.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) after: Vec<Arc<str>>,
     #[serde(serialize_with = "serialize_health")]
     pub(crate) health: Health,
     /// The diagnosis behind `message` in one word, such as `OOMKilled`.
@@ -65,6 +68,9 @@ pub(crate) struct CronJobSummary {
 pub(crate) struct Explanation {
     pub(crate) cron_job: CronJobSummary,
     pub(crate) run: Option<Run>,
+    /// The present state of the scheduled time of `run`, if a past time was asked for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) state: Option<TimeState>,
     /// The newest other run that failed or was missed, unless a time was asked for.
     pub(crate) last_problem: Option<Run>,
     /// What to do.
@@ -94,6 +100,11 @@ pub(crate) struct Advice {
 }
 
 impl CronJobSummary {
+    /// What the user who has paused it has given as the reason.
+    pub(crate) fn pause_reason(&self) -> Option<&str> {
+        self.pause.as_ref()?.origin.reason.as_deref()
+    }
+
     /// The line that most likely names the cause, of the log if that was read.
     pub(crate) fn error_line(&self) -> Option<String> {
         self.problem.as_ref().and_then(Problem::error_line).or_else(|| self.stored_line.clone())

@@ -38,6 +38,10 @@ impl Waiter {
     fn scheduled(at: WallTime) -> Self {
         Self { at, request: None, due: at }
     }
+
+    pub(super) fn of_backfill(at: WallTime) -> Self {
+        Self { request: Some(RequestKind::Run), ..Self::scheduled(at) }
+    }
 }
 
 /// The state of the CronJob at the end of a chain of waits.
@@ -298,9 +302,20 @@ impl Analysis<'_> {
             let text = format!("has had no success for {time}, and cannot run that time until it is adopted again");
             return is_owed.then(|| Root::problem(text, "UpstreamReleased"));
         }
-        if !is_for_backfill || !self.outstanding.may_contain(at) {
+        self.loss_as_root(at, is_for_backfill)
+    }
+
+    /// Describes this CronJob as the end of a chain, if the time `at` is outstanding and its scheduled run does not say why.
+    fn loss_as_root(&self, at: WallTime, is_for_backfill: bool) -> Option<Root> {
+        let is_pending = || self.plan.prospects(self.history()).of(at) == Some(Prospect::Scheduled);
+        if !self.outstanding.may_contain(at) || !is_for_backfill && (self.is_recorded(at) || is_pending()) {
             return None;
         }
+        // The chain goes on to its own upstream.
+        if !is_for_backfill && self.history().past().lacking_upstream(at).is_some() {
+            return None;
+        }
+        let time = text::time(at, self.zone);
         let last_run = self
             .recorded
             .iter()
@@ -340,11 +355,13 @@ impl Analysis<'_> {
             }
             let supplier = upstream.as_upstream();
             at = supplier.awaited_time(&need).unwrap_or(at);
-            if is_current
-                && supplier.counts_periods(&need)
-                && let Some(root) =
-                    upstream.backfill_as_root(at).or_else(|| upstream.debt_as_root(at, waiter.request.is_some()))
-            {
+            let is_for_backfill = waiter.request.is_some();
+            let root = match (supplier.counts_periods(&need), is_current) {
+                (false, _) => None,
+                (true, true) => upstream.backfill_as_root(at).or_else(|| upstream.debt_as_root(at, is_for_backfill)),
+                (true, false) => upstream.loss_as_root(at, is_for_backfill),
+            };
+            if let Some(root) = root {
                 return Some((root, at));
             }
             let unrecorded = upstream.newest_unrecorded();
@@ -391,7 +408,7 @@ impl Analysis<'_> {
             return Some(run.clone());
         }
         if Some(at) <= self.snapshot.cronjob.creation_time {
-            return None;
+            return self.remembered_run(at);
         }
         Some(self.infer(self.pending_runs.as_ref().ok()?, at))
     }
@@ -440,6 +457,9 @@ impl Analysis<'_> {
         if let Some(run) = needed {
             match run.outcome {
                 RunOutcome::Skipped => return Root::problem_of("was skipped", run),
+                RunOutcome::Unknown if run.reason.as_deref() == Some(Run::DISMISSED) => {
+                    return Root::problem("has had its time dismissed".to_owned(), Run::DISMISSED);
+                }
                 RunOutcome::Unknown => return Root::problem_of("has no known result", run),
                 RunOutcome::Running => return Root::harmless("is still running"),
                 RunOutcome::Succeeded if is_current => {

@@ -48,7 +48,7 @@ fn failed_backfill() -> Case {
 
 /// The last of the `lines` of advice, apart from the hint at `dismiss` that follows a repair.
 pub(super) fn last_step(lines: &[String]) -> &str {
-    lines.iter().rfind(|line| !line.starts_with("The command dismiss")).unwrap()
+    lines.iter().rfind(|line| !line.starts_with("To give up times instead")).unwrap()
 }
 
 #[test]

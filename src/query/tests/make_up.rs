@@ -79,7 +79,8 @@ fn only_a_run_for_the_same_time_makes_up_for_one_time_of_a_backfill() {
     let others = Case::ours().history(json!([first, backfilled("first", "04:00", "succeeded"), manual]));
     let expected = "1 scheduled time is outstanding: 2026-03-02T03:00:00Z. To run it once the cause is fixed: \
         backfill c -n n --failed";
-    let dismissal = "The command dismiss gives up a time that needs no run.";
+    let dismissal = "To give up times instead, narrow the range to those that need no run: \
+        dismiss c -n n --from 2026-03-02T03:00:00Z --to 2026-03-02T03:00:00Z";
     assert_eq!(advice(&others, "08:50", "03:00").last_chunk().unwrap(), &[expected, dismissal]);
 
     let mut second = backfilled("second", "03:00", "succeeded");

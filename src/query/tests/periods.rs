@@ -100,16 +100,17 @@ fn no_command_is_advised_while_a_failed_run_or_backfill_may_have_done_its_work()
     ] {
         let case = with_history(json!({"runs": runs, "causes": [{"kind": "Sidecar"}], "outstanding": set}));
         let lines = advice(&case, "08:30");
-        let hindrance = case.snapshot().unrepaired(as_of("08:30"), &Evidence::default()).unwrap().hindrance;
+        let may_be_done = case.snapshot().times_that_may_be_done(as_of("08:30"), at("00:00")..=at("08:30"));
+        assert_eq!(may_be_done.first().copied(), doubtful.map(at));
         if let Some(time) = doubtful {
-            assert_eq!((backfills(&lines), hindrance), (vec![], Some(Hindrance::MayBeDone)));
+            assert_eq!(backfills(&lines), [""; 0]);
             assert_eq!(
                 count(&lines, &format!("{time} UTC had finished, so it may have done its work")),
                 1,
                 "{lines:#?}"
             );
         } else {
-            assert_eq!((backfills(&lines), hindrance), (vec![BACKFILL_FAILED], Some(Hindrance::Outstanding)));
+            assert_eq!(backfills(&lines), [BACKFILL_FAILED]);
         }
     }
 }

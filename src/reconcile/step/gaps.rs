@@ -113,13 +113,13 @@ fn settle_gap(cx: &mut PhaseContext<'_, '_>, owed: &Owed, through: WallTime) {
     // The status proves that its last run has had a Job, which the caches may not show yet.
     if let Some(last_run) = unknown.pop_if(|at| Some(*at) == cx.drafts.status.last_schedule_time()) {
         if unknown.is_empty() && has_unexplained_success(cx, owed, last_run) {
-            on_succeeded(cx, last_run);
+            on_succeeded(cx, &RunKey::scheduled(last_run));
         } else {
             started.push(last_run);
         }
     }
     for at in with(Outcome::Succeeded) {
-        on_succeeded(cx, at);
+        on_succeeded(cx, &RunKey::scheduled(at));
     }
     owe_passed(cx, pending_runs, PassedTimes { listed: with(Outcome::Missed), unlisted });
     let mut unsettled = Unsettled::default();

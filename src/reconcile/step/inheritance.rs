@@ -85,6 +85,7 @@ fn take_over(
     mut unsettled: Unsettled,
     since: WallTime,
 ) {
+    cx.drafts.memory.runs.journal.edit_lazily().log.past.clone_from(&history.log.past);
     let doubtful_entries = history.finished().filter(|run| run.may_have_done_work() || run.has_unseen_end());
     unsettled.doubtful.extend(doubtful_entries.map(|run| run.at).filter(|at| outstanding.contains(*at)));
     if let Some(&(first, last)) = history.log.may_be_done.as_deref() {

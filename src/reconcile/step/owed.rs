@@ -17,7 +17,7 @@ use super::outcomes::scheduled_time;
 use super::phase::PhaseContext;
 use crate::model::{
     ALL_TIME, FinishedRun, HISTORY_ANNOTATION, JobResult, Loss, MAX_SERIES, Outstanding, Owed, Reason, Role, RunKey,
-    SkippedRuns, UnreadableField, WallTime, later_of, minute_of, unix_minutes,
+    SkippedRuns, TimeSet, UnreadableField, WallTime, later_of, minute_of, unix_minutes,
 };
 use crate::plan::{PassedTimes, PendingRuns, Plan, Prospect, RequestKind, RunId, RunRequest, fingerprint};
 use crate::reconcile::journal::Journal;
@@ -155,6 +155,7 @@ fn excluded_by_upstreams_in(
 /// Remembers the skipped `runs` for the dependents, if a policy has skipped them. `previous` is the scheduled time
 /// before them.
 pub(super) fn on_skipped(cx: &mut PhaseContext<'_, '_>, runs: &SkippedRuns, previous: Option<WallTime>) {
+    remember_lacking_upstream(cx, runs);
     cx.drafts.memory.runs.journal.edit_owed(|owed| {
         if runs.at_least || runs.cause.reason == Reason::Failures {
             // Such a range can have both excluded and owed times.
@@ -219,16 +220,23 @@ pub(super) fn on_failed(cx: &mut PhaseContext<'_, '_>, run: &FinishedRun) {
             owed.remove(&minute_of(at));
         });
     }
+    journal.edit_past(|past| past.forget(&TimeSet::from_iter([at])));
     edit_outstanding(cx.inputs, journal, |set| set.add([at], Loss::failed(run.key(), cx.inputs.now)));
 }
 
-/// Takes in that a scheduled run or a backfill has succeeded for the time `at`.
-pub(super) fn on_succeeded(cx: &mut PhaseContext<'_, '_>, at: WallTime) {
-    let accounted = cx.drafts.history().log.owed.as_ref().and_then(|owed| owed.accounted);
+/// Takes in that `run`, which is scheduled or part of a backfill, has succeeded.
+pub(super) fn on_succeeded(cx: &mut PhaseContext<'_, '_>, run: &RunKey) {
+    let (at, history) = (run.at, cx.drafts.history());
+    let accounted = history.log.owed.as_ref().and_then(|owed| owed.accounted);
     let is_pending = Some(at) > accounted.or(passed_through(cx));
+    let is_outstanding = history.log.outstanding.as_ref().is_some_and(|set| set.contains(at));
+    let is_wanted = history.log.owed.is_some() || run.request.is_some() || is_outstanding;
     let journal = &mut cx.drafts.memory.runs.journal;
-    if journal.history().log.outstanding.as_ref().is_some_and(|set| set.contains(at)) {
+    if is_outstanding {
         edit_outstanding(cx.inputs, journal, |set| set.remove(at));
+    }
+    if is_wanted {
+        journal.edit_past(|past| past.on_succeeded(at));
     }
     journal.settle_backfills(|time| time == at);
     journal.edit_owed(|owed| {
@@ -301,10 +309,31 @@ pub(super) fn review_owed(cx: &mut PhaseContext<'_, '_>) {
     }
 }
 
-/// Takes in that the backfill `id` starts no run for the time `at`, because an upstream has lost one of its inputs.
-pub(super) fn on_backfill_passed_over(cx: &mut PhaseContext<'_, '_>, id: &Arc<str>, at: WallTime) {
+/// Takes in that the backfill `id` starts no run for the time `at`, because `upstream` has lost one of its inputs.
+pub(super) fn on_backfill_passed_over(
+    cx: &mut PhaseContext<'_, '_>,
+    id: &Arc<str>,
+    at: WallTime,
+    upstream: Option<&Arc<str>>,
+) {
     let loss = Loss::missed(RunKey { at, request: Some(id.clone()), job_name: None }, cx.inputs.now);
-    edit_outstanding(cx.inputs, &mut cx.drafts.memory.runs.journal, |set| set.add([at], loss));
+    let journal = &mut cx.drafts.memory.runs.journal;
+    edit_outstanding(cx.inputs, journal, |set| set.add([at], loss));
+    if let Some(upstream) = upstream {
+        journal.edit_past(|past| past.on_lost_input(upstream, TimeSet::from_iter([at])));
+    }
+    // It gets no entry, which would keep the schedule from starting earlier times.
+    journal.edit_lazily().log.days.count_misses(at, at, 1);
+}
+
+/// Remembers the upstream for which the skipped `runs` have waited, so that it outlasts their entry.
+fn remember_lacking_upstream(cx: &mut PhaseContext<'_, '_>, runs: &SkippedRuns) {
+    let (Some(owed), Some(upstream), Reason::Dependency) = (owed_of(cx), runs.cause.upstream(), runs.cause.reason)
+    else {
+        return;
+    };
+    let times = TimeSet::from_iter(owed.passed.times_within(runs.first..=runs.last));
+    cx.drafts.memory.runs.journal.edit_past(|past| past.on_lost_input(upstream, times));
 }
 
 /// The time that a `request` of `backfill --failed` starts next. `through` is the last one that it has started.
@@ -340,4 +369,5 @@ pub(super) fn dismiss(inputs: &Inputs<'_>, journal: &mut Journal, range: &RangeI
         }
     });
     edit_outstanding(inputs, journal, |set| set.dismiss(range));
+    journal.edit_past(|past| past.on_dismissed(set.times_within(range.clone()).collect()));
 }

@@ -7,12 +7,14 @@
 
 mod chain;
 mod cluster;
+mod outage;
 mod outstanding;
 mod overtaken;
 mod pauses;
 mod periods;
 mod pipelines;
 mod rows;
+mod states;
 mod user;
 mod variables;
 

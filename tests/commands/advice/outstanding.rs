@@ -276,8 +276,8 @@ async fn no_command_is_advised_until_a_time_whose_work_may_be_done_is_dismissed(
     .await;
     assert_shows(&user.expect(0, "explain task").await, &["Fri 2026-01-09 02:00 UTC had finished", "dismiss"]);
     assert_eq!(user.advised_changes("task").await, [""; 0]);
-    let rerun = user.expect(0, "trigger --failed --yes").await;
-    assert!(rerun.contains("may have done its work") && !rerun.contains("backfill task"), "{rerun}");
+    let rerun = user.expect(0, "trigger --failed --dry-run").await;
+    assert_shows(&rerun, &["Fri 2026-01-09 02:00 UTC, left out: the work may be done"]);
 
     // Later runs push its entry out of the history.
     user.expect(0, "backfill task --from 2025-12-01 --to 2025-12-12").await;
@@ -293,11 +293,10 @@ async fn no_command_is_advised_until_a_time_whose_work_may_be_done_is_dismissed(
 }
 
 #[tokio::test(start_paused = true)]
-async fn trigger_failed_starts_nothing_and_names_the_command() {
+async fn trigger_failed_runs_the_times_of_a_failed_backfill_and_no_manual_run() {
     let mut user = with_bad_days().await;
-    assert_shows(&user.expect(0, "trigger --failed --yes").await, &["task is left out", BACKFILL_FAILED]);
-    user.cluster.pass_until_idle().await;
-    assert_eq!(user.cluster.successes().len(), 0);
+    assert_shows(&user.expect(0, "trigger --failed --yes").await, &["backfill requested: 3 runs"]);
+    assert_eq!(succeeded(&mut user).await, days(BAD_DAYS));
     user.cluster.end().await;
 }
 
@@ -332,11 +331,11 @@ async fn a_failure_whose_time_has_succeeded_since_is_shown_as_settled() {
     let failed = runs.as_array().unwrap().iter().find(|run| run["outcome"] == "Failed").unwrap();
     assert_eq!((&failed["scheduledTime"], &failed["outstanding"]), (&json!(timestamp(20)), &json!(0)));
     let table = user.expect(0, "history task").await;
-    let row = table.lines().find(|line| line.contains("2026-01-20")).unwrap();
+    let row = table.lines().find(|line| line.contains("2026-01-20") && line.contains("Failed")).unwrap();
     assert!(table.contains("OUTSTANDING") && row.contains(" no "), "{table}");
     let explained = user.expect(0, "explain task --at 2026-01-20").await;
     assert_shows(&explained, &["; its time is not outstanding", "it has succeeded since"]);
-    assert!(!explained.contains("--from"), "{explained}");
+    assert!(!explained.contains("backfill task -n default --from"), "{explained}");
     user.cluster.end().await;
 }
 

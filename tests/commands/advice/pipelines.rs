@@ -100,7 +100,8 @@ async fn a_dependent_runs_the_past_times_whose_window_holds_a_backfilled_time() 
     let dependents = [("weekly", "0 3 * * 1"), ("early", "0 1 * * *"), ("yearly", "0 0 1 1 *")];
     let dependents = dependents.map(|(name, schedule)| member(name, schedule, Some("extract")));
     let mut user = start(dependents.into_iter().chain([member("extract", DAILY, None)])).await;
-    let output = user.expect(0, "backfill extract --from 2026-01-05 --to 2026-01-06 --with-dependents --wait").await;
+    let backfill = "backfill extract --from 2026-01-05 --to 2026-01-06 --with-dependents --wait --yes";
+    let output = user.expect(0, backfill).await;
     assert_shows(&output, &["default/yearly has no past time that needs"]);
     let times = |texts: [&str; 2]| texts.map(|text| text.parse::<WallTime>().unwrap());
     assert_eq!(succeeded(&user, "weekly"), times(["2026-01-05T03:00:00Z", "2026-01-12T03:00:00Z"]));
@@ -127,7 +128,7 @@ async fn every_cronjob_of_a_chain_advises_the_one_command_that_repairs_it_from_i
     for name in CHAIN {
         assert_eq!(user.advised_changes(name).await, [REPAIR], "{name}");
         let text = user.expect(0, &format!("explain {name}")).await;
-        assert!(text.find(REPAIR) < text.find("command dismiss"), "{text}");
+        assert!(text.find(REPAIR) < text.find(&format!(" dismiss {name} -n default --from 2026-01-02")), "{text}");
     }
     assert_shows(&user.expect(0, "trigger report --dry-run").await, &["trigger runs no outstanding time", REPAIR]);
 
@@ -264,7 +265,7 @@ async fn cancelling_starts_no_dependent_without_its_input_and_the_printed_comman
 #[tokio::test(start_paused = true)]
 async fn cancelling_keeps_unrelated_backfills_prints_no_secret_and_stops_at_a_dependent_that_it_cannot_change() {
     let mut user = chain(DAILY).await;
-    user.expect(0, "backfill load --from 2025-12-01 --to 2025-12-09").await;
+    user.expect(0, "backfill load --from 2025-12-01 --to 2025-12-09 --yes").await;
     user.expect(0, &format!("{FOUR_DAYS} --env PASSWORD=hunter2hunter2")).await;
     user.cluster.sandbox().faults().install(Fault::refuse(403, None).on(Verb::Patch).name("report"));
     user.expect(1, "backfill extract --cancel").await;

@@ -89,14 +89,19 @@ impl User {
         (output.status.code(), text(&output.stderr))
     }
 
-    /// The arguments of the commands that `explain` advises with these `arguments`, apart from those that only read.
+    /// The arguments of the commands that `explain` advises with these `arguments`, apart from those that only read, and
+    /// the dismissal that is offered instead of a repair.
     pub(super) async fn advised_changes(&mut self, arguments: &str) -> Vec<String> {
         let explanation = self.json(&format!("explain {arguments}")).await;
         let commands = explanation["advice"].as_array().unwrap().iter().filter_map(|advice| advice["command"].as_str());
         let commands = commands.map(|command| command.split_once(' ').unwrap().1.to_owned());
         let only_reads =
             |command: &str| ["logs", "describe", "doctor", "explain"].iter().any(|it| command.starts_with(it));
-        commands.filter(|command| !only_reads(command) && !command.contains("keep-output")).collect()
+        commands
+            .filter(|command| {
+                !only_reads(command) && !command.contains("keep-output") && !command.starts_with("dismiss")
+            })
+            .collect()
     }
 
     fn spawn(&mut self, arguments: &str) -> mpsc::Receiver<Output> {
@@ -166,6 +171,7 @@ impl User {
         let words: Vec<&str> = command.split(' ').collect();
         match words[1] {
             "logs" | "describe" | "doctor" => return Ok(()),
+            "dismiss" if sentence.contains("instead") => return Ok(()),
             // It concerns the output of later failures.
             "annotate" if command.contains("keep-output") => return Ok(()),
             "delete" if words[2] == "job.batch" => {

@@ -33,6 +33,7 @@ async fn the_pages_work_in_a_browser() {
     let failures = Cluster::start().await;
     failures.add_export().await;
     failures.add_invoices().await;
+    failures.add_periods().await;
     let restricted = Cluster::start().await;
     for fault in [
         Fault::refuse(403, None).namespace("ml"),

@@ -4,6 +4,7 @@ mod chromium;
 pub(crate) mod cluster;
 mod command;
 mod coordination;
+mod grid;
 mod history;
 mod network;
 mod outages;

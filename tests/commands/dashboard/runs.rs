@@ -120,7 +120,7 @@ async fn the_search_finds_an_error_line_until_another_has_been_read() {
     cluster.sandbox.set_log("shop", "backup-b", "work", "error: the ledger is locked again\n");
     for attempt in 0.. {
         let page = served.get(search, 200).await;
-        assert!(page.contains("<b>backup</b>") && attempt < 900, "{page}");
+        assert!(page.contains("<samp class=\"quote\">error: the ledger is locked") && attempt < 900, "{page}");
         if page.contains("locked again") {
             break;
         }

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use anyhow::{Context, bail};
 
+use super::inputs::ask_about_inputs;
 use super::wait::{self, Times};
 use crate::actions::{self, BackfillOptions};
 use crate::cli::cron::batch::{Batch, DoneLines, count};
@@ -33,7 +34,7 @@ pub(super) async fn execute(
     ask_about_paused(session, members.get(1..).unwrap_or_default(), question)?;
     let options = BackfillOptions::new(request.parameters(), ranges.keys().cloned().collect());
 
-    let batch = Batch::new(session, members.len(), DoneLines::Hidden);
+    let batch = Batch::of_backfills(session, members.len(), DoneLines::Hidden);
     let results = batch.run(members, async |target| {
         let range = &ranges[&target.snapshot.cronjob.uid];
         actions::check_backfill(target, range, &options.parameters).await
@@ -43,6 +44,8 @@ pub(super) async fn execute(
         times.insert(snapshot.cronjob.uid.clone(), result.context(NOTHING_REQUESTED)?);
         checked.push(snapshot);
     }
+
+    ask_about_inputs(session, &checked, &times, question)?;
 
     let mut requested = Vec::new();
     for level in levels(checked) {

@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 
 use anyhow::ensure;
 
-use super::wait::{self, Times};
-use crate::actions::{self, BackfillOptions, Target};
-use crate::cli::cron::batch::{Batch, DoneLines, count};
+use super::inputs::{ask_about_inputs, name_missing_inputs};
+use crate::actions::Target;
+use crate::cli::cron::batch::count;
 use crate::cli::cron::change::RequestArgs;
 use crate::cli::cron::outstanding::{PastRange, Question, describe_pause, list_times, require_dependents};
+use crate::cli::cron::repetitions::Repetitions;
 use crate::cli::cron::session::Session;
 use crate::cli::terminal;
 use crate::client::{CommandReporter, Selection};
-use crate::model::{Environment, Uid};
-use crate::plan::Prospect;
-use crate::query::{CronJobSnapshot, levels, with_descendants};
+use crate::model::Environment;
+use crate::query::{CronJobSnapshot, Evidence, Hindrance, with_descendants};
 
 pub(super) struct Repetition {
     pub(super) selection: Selection,
@@ -23,81 +23,48 @@ pub(super) struct Repetition {
     pub(super) with_dependents: bool,
 }
 
-/// The CronJobs that the command has found.
-#[derive(Default)]
-struct Found {
-    chosen: Vec<CronJobSnapshot>,
-    /// Those whose outstanding times get no request.
-    left_out: Vec<CronJobSnapshot>,
-    /// The dependents that have no outstanding time. Their scheduled runs may be waiting for the repair.
-    following: Vec<CronJobSnapshot>,
-    times: Times,
-    /// The chosen ones whose times are repeated with variables of earlier backfills.
-    reusing: BTreeSet<Uid>,
-}
-
 pub(super) fn ask_about_variables(session: &Session, question: Question) -> anyhow::Result<()> {
     question.ask(session, "Run the outstanding times with these variables?", "nothing was started")
 }
 
-/// Adds the scheduled runs to `times` that wait for a time of the `chosen` CronJobs, directly or through others. Returns
-/// those of the `following` CronJobs that have such runs.
-fn add_waiting_runs(
-    session: &Session,
-    chosen: &[CronJobSnapshot],
-    mut following: Vec<CronJobSnapshot>,
-    times: &mut Times,
-) -> Vec<CronJobSnapshot> {
-    let (as_of, members) = (session.as_of, [chosen, &following].concat());
-    for dependent in levels(members).into_iter().flatten() {
-        let plan = dependent.plan(as_of);
-        let prospects = plan.prospects(plan.cronjob().history.get());
-        let mut waiting = Vec::new();
-        for upstream in dependent.upstreams() {
-            let Some(inputs) = times.get(&upstream.cronjob.uid) else { continue };
-            waiting.extend(dependent.times_needing(as_of, &upstream, inputs));
-        }
-        waiting.retain(|at| *at <= as_of.now && prospects.of(*at) == Some(Prospect::Scheduled));
-        if !waiting.is_empty() {
-            let own = times.entry(dependent.cronjob.uid.clone()).or_default();
-            *own = Vec::from_iter(BTreeSet::from_iter(own.iter().copied().chain(waiting)));
-        }
+/// Says that `snapshot`, which has no outstanding time to run, is left out if it needs a manual run.
+fn name_if_failing(session: &Session, snapshot: &CronJobSnapshot) {
+    let unrepaired = snapshot.unrepaired(session.as_of, &Evidence::default());
+    let has_no_scheduled_work =
+        |it: &Hindrance| matches!(it, Hindrance::OnlyManual | Hindrance::Outstanding | Hindrance::NeedsEveryTime);
+    if unrepaired.is_some_and(|run| !run.hindrance.as_ref().is_some_and(has_no_scheduled_work)) {
+        let trigger = session.client.invocation.own(&format!("trigger --failed {}", snapshot.cronjob.arguments()));
+        let why = "its run has failed or was missed, and that time is not outstanding";
+        session.report.info(format!("{} is left out: {why}. To run it again: {trigger}", snapshot.cronjob));
     }
-    following.retain(|snapshot| times.contains_key(&snapshot.cronjob.uid));
-    following
 }
 
 impl Repetition {
     pub(super) async fn execute(&self, session: &Session, request: &RequestArgs) -> anyhow::Result<()> {
         let parameters = request.parameters();
-        let Found { chosen, mut left_out, following, mut times, reusing } = self.find(session, &parameters.env).await?;
-        let left_out_count = left_out.len();
-        if chosen.is_empty() {
-            let other = if left_out.is_empty() { "" } else { "other " };
+        let mut found = self.find(session, &parameters.env).await?;
+        let left_out_count = found.left_out.len();
+        if found.chosen.is_empty() {
+            let other = if found.left_out.is_empty() { "" } else { "other " };
             terminal::note(format!("No {other}CronJob in {} has outstanding times to run.", session.scope));
         } else if !self.has_names() {
-            let question = format!("Run the outstanding times of {}?", count(chosen.len()));
+            name_missing_inputs(session, &found.chosen, &found.times);
+            let question = format!("Run the outstanding times of {}?", count(found.chosen.len()));
             self.question.ask(session, &question, "nothing was started")?;
-        } else if !reusing.is_empty() {
-            ask_about_variables(session, self.question)?;
-        }
-        let waiting =
-            if self.with_dependents { add_waiting_runs(session, &chosen, following, &mut times) } else { Vec::new() };
-        let together = chosen.iter().map(|snapshot| snapshot.cronjob.uid.clone()).collect();
-        let options = BackfillOptions { parameters, together, may_reuse_variables: reusing };
-        let (batch, mut requested) = (Batch::new(session, chosen.len(), DoneLines::Hidden), Vec::new());
-        for level in levels(chosen) {
-            let results = batch.run(level, async |target| {
-                let range = self.range.of(session, &target.snapshot)?;
-                actions::backfill_failed(target, range, &options).await
-            });
-            for (snapshot, result) in results.await? {
-                if result.is_some() { requested.push(snapshot) } else { left_out.push(snapshot) }
+        } else {
+            ask_about_inputs(session, &found.chosen, &found.times, self.question)?;
+            if !found.reusing.is_empty() {
+                ask_about_variables(session, self.question)?;
             }
         }
-        requested.extend(waiting);
+        if self.with_dependents {
+            found.add_waiting_runs(session);
+        } else {
+            found.following.clear();
+        }
+        found.request(session, parameters, |snapshot| self.range.of(session, snapshot)).await?;
         let end = async {
-            wait::for_all(session, requested, left_out, &times).await?;
+            found.wait(session).await?;
             ensure!(
                 left_out_count == 0,
                 "the times of {} stay outstanding, because they were left out",
@@ -136,7 +103,7 @@ impl Repetition {
 
     /// Chooses the named CronJobs, and the others that have outstanding times. Lists them if the user will be asked,
     /// and prints their variables. `given` are those of `--env`.
-    async fn find(&self, session: &Session, given: &Environment) -> anyhow::Result<Found> {
+    async fn find(&self, session: &Session, given: &Environment) -> anyhow::Result<Repetitions> {
         let mut snapshots = if self.with_dependents {
             session.snapshots_in_chains(&self.selection).await?
         } else {
@@ -148,11 +115,12 @@ impl Repetition {
             require_dependents(session, &snapshots)?;
             snapshots = with_descendants(snapshots);
         }
-        let mut found = Found::default();
+        let mut found = Repetitions::default();
         for snapshot in session.client.progress.count("Checking CronJobs", snapshots.into_iter()) {
             let (outstanding, uid) = (self.range.outstanding(session, &snapshot)?, snapshot.cronjob.uid.clone());
             let is_named = named.contains(&uid);
             if outstanding.is_empty() && !is_named {
+                name_if_failing(session, &snapshot);
                 found.following.push(snapshot);
                 continue;
             }

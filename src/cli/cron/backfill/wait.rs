@@ -13,11 +13,11 @@ use crate::model::{Uid, WallTime};
 use crate::query::{CronJobSnapshot, levels};
 
 /// The times that a command is to run, for each of its CronJobs.
-pub(super) type Times = BTreeMap<Uid, Vec<WallTime>>;
+pub(in crate::cli::cron) type Times = BTreeMap<Uid, Vec<WallTime>>;
 
 /// Waits for the `times` of the `requested` CronJobs, and prints an error for each that is left with some. The
 /// `unrequested` ones belong to the command too, and have got no backfill.
-pub(super) async fn for_all(
+pub(in crate::cli::cron) async fn for_all(
     session: &Session,
     requested: Vec<CronJobSnapshot>,
     unrequested: Vec<CronJobSnapshot>,
@@ -29,7 +29,7 @@ pub(super) async fn for_all(
     let times_of = |snapshot: &CronJobSnapshot| times.get(&snapshot.cronjob.uid).map_or(&[][..], Vec::as_slice);
     let with_uid = |snapshot: CronJobSnapshot| (snapshot.cronjob.uid.clone(), snapshot);
     let mut failed = BTreeMap::from_iter(unrequested.into_iter().map(with_uid));
-    let batch = Batch::new(session, requested.len(), DoneLines::Shown);
+    let batch = Batch::of_backfills(session, requested.len(), DoneLines::Shown);
     for level in levels(requested) {
         let ended = batch.run(level, async |target| {
             let upstreams = target.snapshot.upstreams();

@@ -94,3 +94,31 @@ test("paging, filters and sorting work without JavaScript", async (t) => {
   await page.waitForURL(/sort=name/);
   assert.deepEqual(await page.locator("[data-row]").allInnerTexts(), ["shop/backup", "shop/report"]);
 });
+
+test("the status follows the age of the page while a response is slow", async (t) => {
+  const { url } = await serve(t);
+  const page = await open(t, "about:blank");
+  await page.clock.install();
+  await page.goto(url);
+  await page.locator("table").waitFor();
+  const { promise: isReleased, resolve: release } = Promise.withResolvers();
+  await page.route(url, async (route) => {
+    await isReleased;
+    await route.continue();
+  });
+  await page.clock.runFor(12000);
+  await page.locator("#status", { hasText: /^Updated \d+ s ago$/ }).waitFor({ timeout: 5000 });
+  release(undefined);
+  await page.locator("#status", { hasText: "Connected" }).waitFor({ timeout: 20000 });
+});
+
+test("a chip keeps the text that was just typed", async (t) => {
+  const { url } = await serve(t);
+  const page = await open(t, url);
+  await page.locator("table").waitFor();
+  await page.route(`${url}?q=backup`, () => {});
+  await page.getByRole("searchbox").fill("backup");
+  await page.locator("#count-Unhealthy").click();
+  await page.waitForURL(/health=unhealthy/);
+  assert.equal(await page.getByRole("searchbox").inputValue(), "backup");
+});

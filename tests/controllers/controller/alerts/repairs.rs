@@ -51,10 +51,10 @@ async fn each_cronjob_of_a_chain_runs_again_and_names_the_repair_from_the_root()
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outbreak_gets_one_backfill_for_all_its_victims_and_no_trigger() {
+async fn an_outbreak_gets_one_command_for_all_its_victims() {
     let cases = [
-        (6, "backfill sync-0 sync-1 sync-2 sync-3 sync-4 sync-5 -n default --failed`"),
-        (60, "backfill --failed --all -n default --from 2026-03-01T08:00:00Z`"),
+        (6, "trigger --failed -n default sync-0 sync-1 sync-2 sync-3 sync-4 sync-5`"),
+        (90, " --since 2026-03-01T08:00:00Z`"),
     ];
     for (victims, command) in cases {
         let mut scene = Scene::idle(Mode::Adopted, BATCH, BATCH.cronjob("0 0 1 1 *", "5s", json!({}))).await;
@@ -73,25 +73,41 @@ async fn an_outbreak_gets_one_backfill_for_all_its_victims_and_no_trigger() {
         scene.until("08:20:00").await;
         let post = scene.last_post();
         assert!(post.contains(&format!("*{} CronJobs run again*", victims - 1)) && post.contains(command), "{post}");
-        assert!(!scene.all_posts().contains("trigger"), "{}", scene.all_posts());
+        assert!(!scene.all_posts().contains("backfill --failed"), "{}", scene.all_posts());
         scene.end().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn failures_without_a_known_cause_get_one_backfill_that_covers_earlier_messages() {
+async fn failures_without_a_known_cause_get_one_command_that_covers_earlier_messages() {
     for victims in [8, 40] {
         let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob("0 0 1 1 *", "5s", json!({}))).await;
         for index in 0..victims {
             scene.add_period(&format!("sync-{index}"), None, "fail").await;
         }
         scene.until("08:02:00").await;
-        assert!(
-            scene.all_posts().contains("`kubectl cron backfill --failed --all -n default`"),
-            "{}",
-            scene.all_posts()
-        );
+        assert!(scene.all_posts().contains("`kubectl cron trigger --failed -n default`"), "{}", scene.all_posts());
         assert!(scene.bodies("slack").iter().all(|body| body["text"].as_str().unwrap().len() <= 1890));
         scene.end().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_time_that_a_backfill_passes_over_is_posted_with_its_upstream() {
+    let scene = Scene::new(Mode::Adopted, BATCH, BATCH.cronjob("0 0 1 1 *", "5s", json!({}))).await;
+    scene.add_period("etl", None, "fail").await;
+    scene.add_period("report", Some("etl"), "complete").await;
+    let backfill = async |name: &str, id: &str, range: &str| {
+        let patch = json!({"metadata": {"annotations": {format!("cronjob-controller.dev/run.{id}"): range}}});
+        scene.world.patch(BATCH.cronjobs(), "default", name, &patch).await;
+        tokio::time::sleep(std::time::Duration::from_secs(15)).await;
+    };
+    backfill("etl", "bad", "2026-02-01T08:00..2026-02-01T08:00").await;
+    scene.fix("etl").await;
+    backfill("etl", "good", "2026-02-01T08:10..2026-02-01T08:10").await;
+    backfill("report", "both", "2026-02-01T08:00..2026-02-01T08:10").await;
+    scene.until("08:05:00").await;
+    let posts = scene.all_posts();
+    assert!(posts.contains("report waited for etl, which"), "{posts}");
+    scene.end().await;
 }
