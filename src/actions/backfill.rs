@@ -113,7 +113,7 @@ impl Target<'_> {
         }
         let upstreams = self.snapshot.after().join(" and ");
         if options.together.is_empty() {
-            self.report.info(format!("Each run waits until {upstreams} has succeeded for the times that it needs."));
+            self.report.info(format!("Each run waits for the inputs that are still owed by {upstreams}."));
         }
         let mut repaired = self.snapshot.upstreams();
         repaired.retain(|upstream| options.together.contains(&upstream.cronjob.uid));

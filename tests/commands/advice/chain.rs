@@ -66,7 +66,7 @@ async fn the_backfill_of_the_dependent_waits_until_the_paused_upstream_is_repair
     assert_eq!(user.advised_changes("report").await, [REPAIR_ETL]);
 
     let output = user.expect(0, REPAIR_REPORT).await;
-    assert_shows(&output, &["Each run waits until etl has succeeded for the times that it needs"]);
+    assert_shows(&output, &["Each run waits for the inputs that are still owed by etl"]);
     user.cluster.pass_until("08:18:00").await;
     assert_eq!(user.advised_changes("report").await, [REPAIR_ETL]);
     user.expect(0, REPAIR_ETL).await;

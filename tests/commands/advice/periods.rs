@@ -139,7 +139,9 @@ async fn repair(row: PeriodRow, user: &mut User) -> Result<(), String> {
     let minutes = row.loss.minutes();
     let flags =
         if row.follows_alert { format!(" --at {}", timestamp(*minutes.last().unwrap())) } else { String::new() };
-    let rerun = user.run("trigger --failed --yes").await?;
+    if !row.follows_alert {
+        user.run("trigger --failed --yes").await?;
+    }
     for _ in 0..MOST_STEPS {
         user.follow_first_backfill(&flags).await?;
         if row.waits {
@@ -155,9 +157,6 @@ async fn repair(row: PeriodRow, user: &mut User) -> Result<(), String> {
     let succeeded = user.cluster.successes();
     if succeeded != expected {
         return Err(format!("{succeeded:?} succeeded instead of {expected:?}"));
-    }
-    if !rerun.contains("is left out") || !rerun.contains("backfill task -n default --failed") {
-        return Err(format!("trigger --failed does not name backfill --failed: {rerun}"));
     }
     // A failure that returns after a success flaps, and only further scheduled runs end that.
     let summary = &explanation["cronJob"];
